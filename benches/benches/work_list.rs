@@ -37,13 +37,13 @@ fn work_list(criterion: &mut Criterion) {
     group.sampling_mode(SamplingMode::Flat).sample_size(20);
     for sort in WorkListSortOrder::ALL {
         let overdue = OverdueLoanSelection { days_min: 1, days_max: u32::MAX, amount_min: 0, sort };
-        let first = view.work_list(&all, overdue, (None, PAGE_LOANS));
+        let first = view.overdue_work_list(&all, overdue, (None, PAGE_LOANS));
         assert_eq!(first.total, loans, "every loan must be overdue");
         for (name, filter, after) in
             [("first page", &all, None), ("next page of a branch", &unassigned, first.next)]
         {
             group.bench_function(format!("{name} of {loans} overdue loans by {}", sort.name()), |bencher| {
-                bencher.iter(|| view.work_list(filter, overdue, (after, PAGE_LOANS)));
+                bencher.iter(|| view.overdue_work_list(filter, overdue, (after, PAGE_LOANS)));
             });
         }
     }

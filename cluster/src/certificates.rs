@@ -70,8 +70,8 @@ impl CaDirectory {
         }
         fs::create_dir_all(dir).map_err(file_error(dir))?;
         let authority = CertificateAuthority::create()?;
-        write_private(&key, authority.key()).map_err(file_error(&key))?;
-        write_private(&certificate, authority.certificate()).map_err(file_error(&certificate))?;
+        write_owner_only_file(&key, authority.key()).map_err(file_error(&key))?;
+        write_owner_only_file(&certificate, authority.certificate()).map_err(file_error(&certificate))?;
         Ok(Self { dir: dir.to_path_buf(), authority, is_new: true })
     }
 
@@ -92,7 +92,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// Returns an error if the configuration names no files or they cannot be written.
-    pub fn issue_node(&self, config: &Config, days: u16) -> Result<(), CertificateError> {
+    pub fn issue_node_certificate(&self, config: &Config, days: u16) -> Result<(), CertificateError> {
         let security = &config.security;
         let (Some(authority), Some(certificate), Some(key)) =
             (&security.authority, &security.certificate, &security.key)
@@ -105,11 +105,11 @@ impl CaDirectory {
         };
         let (certificate_pem, key_pem) =
             self.authority.issue_for_days(&node_certificate_names(config), days)?;
-        write_private(key, &key_pem).map_err(file_error(key))?;
-        write_private(certificate, &certificate_pem).map_err(file_error(certificate))?;
+        write_owner_only_file(key, &key_pem).map_err(file_error(key))?;
+        write_owner_only_file(certificate, &certificate_pem).map_err(file_error(certificate))?;
         self.write_trust_anchor(authority)?;
         if let Some(revoked) = &security.revoked {
-            write_private(revoked, &self.read_crl()?).map_err(file_error(revoked))?;
+            write_owner_only_file(revoked, &self.read_crl()?).map_err(file_error(revoked))?;
         }
         Ok(())
     }
@@ -119,7 +119,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// Returns an error if a name is not valid in a certificate or the directory cannot be written.
-    pub fn issue_node_to(
+    pub fn issue_node_certificate_to_dir(
         &self,
         node: u64,
         hosts: &[String],
@@ -132,7 +132,7 @@ impl CaDirectory {
         let (text, key) = self.authority.issue_for_days(&names, days)?;
         let certificate = dir.join(format!("node-{node}.pem"));
         for (path, text) in [(certificate.with_extension("key"), &key), (certificate.clone(), &text)] {
-            write_private(&path, text).map_err(file_error(&path))?;
+            write_owner_only_file(&path, text).map_err(file_error(&path))?;
         }
         self.write_trust_anchor(&dir.join("authority.pem"))?;
         Ok(certificate)
@@ -143,7 +143,12 @@ impl CaDirectory {
     ///
     /// # Errors
     /// Returns an error if the name is not valid in a certificate or the directory cannot be written.
-    pub fn issue_client(&self, name: &str, dir: &Path, days: u16) -> Result<(), CertificateError> {
+    pub fn issue_client_certificate(
+        &self,
+        name: &str,
+        dir: &Path,
+        days: u16,
+    ) -> Result<(), CertificateError> {
         let is_allowed = |character: char| character.is_ascii_alphanumeric() || character == '-';
         if name.is_empty() || name.len() > 60 || !name.chars().all(is_allowed) {
             let reason = format!("'{name}': a client name must be 1 to 60 letters, digits or '-'");
@@ -154,7 +159,7 @@ impl CaDirectory {
         let (text, key) = self.authority.issue_for_days(&[format!("{name}.client.fen")], days)?;
         for (name, text) in [("client.key", &key), ("client.pem", &text)] {
             let path = dir.join(name);
-            write_private(&path, text).map_err(file_error(&path))?;
+            write_owner_only_file(&path, text).map_err(file_error(&path))?;
         }
         self.write_trust_anchor(&dir.join("authority.pem"))
     }
@@ -165,7 +170,7 @@ impl CaDirectory {
     /// # Errors
     /// Returns an error if the request cannot be parsed, the principal is a node, or the directory cannot be
     /// written.
-    pub fn issue_principal(
+    pub fn issue_principal_certificate(
         &self,
         principal: &Principal,
         request: Option<&str>,
@@ -190,7 +195,7 @@ impl CaDirectory {
             generated.iter().map(|(key, _)| ("client.key", key)).chain([("client.pem", &text)])
         {
             let path = dir.join(name);
-            write_private(&path, text).map_err(file_error(&path))?;
+            write_owner_only_file(&path, text).map_err(file_error(&path))?;
         }
         self.write_trust_anchor(&dir.join("authority.pem"))
     }
@@ -217,7 +222,7 @@ impl CaDirectory {
         let crl =
             self.authority.issue_crl_revoking(&format!("{}\n{cluster_crls}", self.read_crl()?), &text)?;
         let path = self.dir.join("revoked.pem");
-        write_private(&path, &crl).map_err(file_error(&path))?;
+        write_owner_only_file(&path, &crl).map_err(file_error(&path))?;
         Ok(path)
     }
 
@@ -238,7 +243,7 @@ impl CaDirectory {
         if is_present {
             Ok(())
         } else {
-            write_private(path, self.authority.certificate()).map_err(file_error(path))
+            write_owner_only_file(path, self.authority.certificate()).map_err(file_error(path))
         }
     }
 }
@@ -279,16 +284,18 @@ pub(crate) fn renew_expiring_certificates(dir: &Path, nodes: &[Config]) -> Resul
         return Ok(());
     }
     let authority = CaDirectory::open(dir)?;
-    nodes.into_iter().try_for_each(|node| authority.issue_node(node, fen_net::CERTIFICATE_DAYS))?;
+    nodes
+        .into_iter()
+        .try_for_each(|node| authority.issue_node_certificate(node, fen_net::CERTIFICATE_DAYS))?;
     if expires_soon(&client) {
-        authority.issue_client("client", dir, fen_net::CERTIFICATE_DAYS)
+        authority.issue_client_certificate("client", dir, fen_net::CERTIFICATE_DAYS)
     } else {
         Ok(())
     }
 }
 
 /// Atomically writes a file that only its owner can access.
-pub(crate) fn write_private(path: &Path, text: &str) -> io::Result<()> {
+pub(crate) fn write_owner_only_file(path: &Path, text: &str) -> io::Result<()> {
     use std::os::unix::fs::OpenOptionsExt as _;
     let mut temp_path = path.as_os_str().to_owned();
     temp_path.push(".draft");
@@ -322,7 +329,7 @@ mod tests {
         config.advertise.client = Some("node-1.bank.example:7001".to_owned());
         let authority = CaDirectory::open_or_create(&dir.path().join("authority")).unwrap();
         assert!(authority.is_new && !CaDirectory::open_or_create(&authority.dir).unwrap().is_new);
-        authority.issue_node(&config, 90).unwrap();
+        authority.issue_node_certificate(&config, 90).unwrap();
         let pem = config.read_pem_credentials().unwrap().unwrap();
         assert_eq!(
             fen_net::certificate_names(&pem.certificate),
@@ -334,8 +341,8 @@ mod tests {
         assert!((89..=90).contains(&days), "{days}");
 
         let client = dir.path().join("payroll");
-        authority.issue_client("payroll", &client, 90).unwrap();
-        assert!(authority.issue_client("node-1.fen", &client, 90).is_err());
+        authority.issue_client_certificate("payroll", &client, 90).unwrap();
+        assert!(authority.issue_client_certificate("node-1.fen", &client, 90).is_err());
         assert_eq!(fs::read_to_string(client.join("authority.pem")).unwrap(), pem.authority);
         let crl = authority.revoke(&client.join("client.pem")).unwrap();
         config.security.revoked = Some(crl);
@@ -344,7 +351,7 @@ mod tests {
             ("clerk-1".parse().unwrap(), "chief".parse().unwrap());
         let (_, request) = fen_access::issue::generate_key_and_csr(&manager).unwrap();
         let out = dir.path().join("clerk-1");
-        authority.issue_principal(&teller, Some(&request), &out, 90).unwrap();
+        authority.issue_principal_certificate(&teller, Some(&request), &out, 90).unwrap();
         let issued = fs::read_to_string(out.join("client.pem")).unwrap();
         let (_, pem) = x509_parser::pem::parse_x509_pem(issued.as_bytes()).unwrap();
         let principal = Principal::from_certificate(&pem.contents).unwrap();
@@ -354,14 +361,21 @@ mod tests {
             "the CA determines the principal, not the signing request"
         );
         assert!(!out.join("client.key").exists(), "the key stays with the requester");
-        authority.issue_principal(&teller, None, &out, 90).unwrap();
+        authority.issue_principal_certificate(&teller, None, &out, 90).unwrap();
         assert!(out.join("client.key").exists());
-        let error = authority.issue_principal(&teller, Some("no request"), &out, 90).unwrap_err().to_string();
+        let error = authority
+            .issue_principal_certificate(&teller, Some("no request"), &out, 90)
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("signing request"), "{error}");
         assert!(
-            authority.issue_principal(&teller, None, &out, 0).unwrap_err().to_string().contains("1 to 825")
+            authority
+                .issue_principal_certificate(&teller, None, &out, 0)
+                .unwrap_err()
+                .to_string()
+                .contains("1 to 825")
         );
-        assert!(authority.issue_principal(&"node/1".parse().unwrap(), None, &out, 90).is_err());
+        assert!(authority.issue_principal_certificate(&"node/1".parse().unwrap(), None, &out, 90).is_err());
 
         let foreign_certificate = dir.path().join("nodes/client.pem");
         assert!(

@@ -26,8 +26,8 @@ pub(crate) use agreements::{agreement_operation, owning_customer_id};
 pub(crate) use authoriser::CommandAuthoriser;
 pub(crate) use facts::{CommandFacts, LedgerAndProduct, OrderDetails, ReservationDetails};
 pub(crate) use moved::{
-    MovedAmount, amount_of_order, moved_by_agreements, moved_by_ends, moved_by_orders, moved_by_records,
-    posted_by_records,
+    MovedAmount, amount_of_loan_event, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
+    amounts_moved_by_loan_events, amounts_moved_by_records, posted_reservation_ids,
 };
 
 use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCoverage};
@@ -53,7 +53,7 @@ pub(crate) fn classify_loan_event(event: &LoanAction) -> (Operation, ProductId, 
 }
 
 /// Returns the operation for a kind of packed records.
-pub(crate) fn records_operation(record_kind: u16) -> Operation {
+pub(crate) fn operation_for_record_kind(record_kind: u16) -> Operation {
     match record_kind {
         kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => Operation::CreateAccounts,
         kind::SET_LIMITS => Operation::SetLimits,
@@ -66,7 +66,7 @@ pub(crate) fn records_operation(record_kind: u16) -> Operation {
 const STANDING_INITIATOR: &str = "standing instructions";
 
 /// Returns whether a file holds one day's standing instructions.
-pub(crate) fn is_standing(file: &BatchFile) -> bool {
+pub(crate) fn is_standing_instruction_file(file: &BatchFile) -> bool {
     file.initiator == STANDING_INITIATOR && file.submitted_by == STANDING_INITIATOR
 }
 
@@ -93,7 +93,7 @@ pub(crate) fn needs_approval(
 /// Returns the operation for a command to the payment file registry.
 pub(crate) fn payment_file_operation(order: &BatchOrder) -> Operation {
     match order {
-        BatchOrder::Enter(file) if is_standing(file) => Operation::EnterStanding,
+        BatchOrder::Enter(file) if is_standing_instruction_file(file) => Operation::EnterStanding,
         BatchOrder::Enter(_) => Operation::SubmitFile,
         BatchOrder::Release { .. } => Operation::ReleaseFile,
         BatchOrder::Cancel { .. } => Operation::CancelFile,

@@ -386,7 +386,7 @@ impl Config {
         {
             return Err(ConfigError::ClientLimitsTooLow { request_mb_max: REQUEST_MB_MAX });
         }
-        self.check_advertised()?;
+        self.check_advertised_addresses()?;
         self.zone.as_deref().map_or(Ok(()), balancer::check_zone)?;
         self.balancer.validate()?;
         if self.archive.as_ref().is_some_and(|archive| !(1..=60).contains(&archive.every_seconds)) {
@@ -406,7 +406,7 @@ impl Config {
         }
     }
 
-    fn check_advertised(&self) -> Result<(), ConfigError> {
+    fn check_advertised_addresses(&self) -> Result<(), ConfigError> {
         let AdvertiseConfig { peer, client } = &self.advertise;
         for (key, address) in [("peer", peer), ("client", client)] {
             if let Some(address) = address.as_ref().filter(|address| !has_port(address)) {

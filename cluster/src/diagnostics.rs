@@ -70,7 +70,7 @@ pub(crate) fn installed_profiler() -> Option<Profiler> {
 }
 
 /// Retains a redacted copy of a log event of level info or above, as a line of JSON.
-pub fn record_log(event: &Event<'_>) {
+pub fn retain_redacted_log_event(event: &Event<'_>) {
     let metadata = event.metadata();
     if *metadata.level() > Level::INFO {
         return;

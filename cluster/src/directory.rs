@@ -269,14 +269,14 @@ impl Directory {
     }
 
     /// Returns the number of the next shard.
-    pub fn next_shard(&self) -> u32 {
+    pub fn next_shard_number(&self) -> u32 {
         self.all_shard_entries().last().map_or(0, |shard| shard.group).max(self.given_up) + 1
     }
 
     /// Returns whether transfers may pass through clearing accounts. A split converts some reservations even if
     /// it is abandoned and leaves a single shard.
     pub(crate) fn may_have_clearing(&self) -> bool {
-        self.next_shard() > 2
+        self.next_shard_number() > 2
     }
 
     /// Returns all shards, including one that is being created.
@@ -290,7 +290,7 @@ impl Directory {
     }
 
     /// Returns whether a slot is being moved to another shard.
-    pub fn is_moving(&self, slot: Slot) -> bool {
+    pub fn is_slot_moving(&self, slot: Slot) -> bool {
         self.active_split().is_some_and(|shard_split| shard_split.slots.binary_search(&slot.number()).is_ok())
     }
 
@@ -315,7 +315,7 @@ impl Directory {
 
     /// Returns whether a node's data directory is known, so that a node with the same id but a different disk
     /// would be detected.
-    pub fn is_identified(&self, node: NodeId) -> bool {
+    pub fn has_known_data_directory(&self, node: NodeId) -> bool {
         self.folders.contains_key(&node.0)
     }
 

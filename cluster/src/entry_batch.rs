@@ -148,7 +148,7 @@ impl EntryBatchPacker {
 }
 
 /// Returns the log time of an entry batch, or 0 if it has none.
-pub fn log_time(entry_batch: &[u8]) -> u64 {
+pub fn entry_batch_log_time(entry_batch: &[u8]) -> u64 {
     entry_batch.get(8..HEADER_BYTES).and_then(<[u8]>::first_chunk).map_or(0, |time| u64::from_le_bytes(*time))
 }
 
@@ -193,7 +193,7 @@ pub(crate) fn entry_batch_origin(entry_batch: &[u8]) -> EntryBatchOrigin {
 }
 
 /// Returns whether an entry batch only advances time.
-pub fn is_idle(entry_batch: &[u8]) -> bool {
+pub fn only_advances_time(entry_batch: &[u8]) -> bool {
     let pulse = |header: &[u8]| header.first_chunk() == Some(&PULSE.to_le_bytes()) && header[4..8] == [0; 4];
     entry_batch.len().is_multiple_of(HEADER_BYTES)
         && entry_batch.chunks_exact(HEADER_BYTES).skip(1).all(pulse)
@@ -210,7 +210,7 @@ pub fn unpack_entry_batch(entry_batch: Bytes) -> Result<Vec<PackedCommand>, Entr
         let body = compression::decompress(&body, original_bytes);
         Ok(PackedCommand { kind, body: body.ok_or(EntryBatchError::CorruptCompression)?.into() })
     };
-    stored_commands(entry_batch)?.into_iter().map(decompress).collect()
+    parse_stored_commands(entry_batch)?.into_iter().map(decompress).collect()
 }
 
 /// A command as it is in the log.
@@ -223,7 +223,7 @@ pub(crate) struct StoredCommand {
 }
 
 /// Like [`unpack_entry_batch`], without decompressing anything.
-pub(crate) fn stored_commands(mut entry_batch: Bytes) -> Result<Vec<StoredCommand>, EntryBatchError> {
+pub(crate) fn parse_stored_commands(mut entry_batch: Bytes) -> Result<Vec<StoredCommand>, EntryBatchError> {
     if entry_batch.len() < HEADER_BYTES {
         return Err(EntryBatchError::MissingHeader);
     }
@@ -308,10 +308,13 @@ mod tests {
             packer.finish_with_log_time(time)
         };
         let pulses = entry_batch(&[(PULSE, 0), (PULSE, 0)], 77);
-        assert_eq!((log_time(&pulses), unpack_entry_batch(pulses.clone()).unwrap().len()), (77, 2));
-        assert!(is_idle(&pulses) && log_time(&[1; 9]) == 0);
-        assert!(!is_idle(&entry_batch(&[(PULSE, 0), (PULSE + 1, 0)], 77)));
-        assert!(!is_idle(&entry_batch(&[(PULSE + 1, 128)], 77)));
+        assert_eq!(
+            (entry_batch_log_time(&pulses), unpack_entry_batch(pulses.clone()).unwrap().len()),
+            (77, 2)
+        );
+        assert!(only_advances_time(&pulses) && entry_batch_log_time(&[1; 9]) == 0);
+        assert!(!only_advances_time(&entry_batch(&[(PULSE, 0), (PULSE + 1, 0)], 77)));
+        assert!(!only_advances_time(&entry_batch(&[(PULSE + 1, 128)], 77)));
     }
 
     #[test]
@@ -325,7 +328,7 @@ mod tests {
             (EntryBatchOrigin::Own, EntryBatchOrigin::Followed(9))
         );
         assert_eq!(
-            (log_time(&replicated), unpack_entry_batch(replicated.clone())),
+            (entry_batch_log_time(&replicated), unpack_entry_batch(replicated.clone())),
             (77, unpack_entry_batch(own))
         );
         assert_eq!(unpack_entry_batch(to_standby_entry(None, 3)).unwrap(), []);

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 /// How clients connect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum ClientListener {
+pub enum ClientListenerMode {
     /// Over the network, at the configured address.
     Network,
     /// Only from inside the process, through [`crate::Node::gateway`].
@@ -43,7 +43,7 @@ pub struct NodeEnvironment {
     /// The wall clock.
     pub clock: Arc<dyn ProposalClock>,
     /// How clients connect.
-    pub listener: ClientListener,
+    pub listener: ClientListenerMode,
     /// The directory of the shards' secondary indexes, on the real file system. `None` disables them.
     pub indexes: Option<PathBuf>,
     /// The disk, shared by all nodes, to which logs are archived, if any.
@@ -72,7 +72,7 @@ impl NodeEnvironment {
             wire: Arc::new(TcpTransport),
             executor: Executor::Threads,
             clock: Arc::new(SystemClock),
-            listener: ClientListener::Network,
+            listener: ClientListenerMode::Network,
             indexes: Some(config.data.clone()),
             archive: config.archive.as_ref().map(open_archive).transpose()?,
             followed_archive: None,

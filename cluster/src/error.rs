@@ -79,7 +79,7 @@ impl ServeError {
     }
 
     /// Returns whether there was no response, so that the request may or may not have been executed.
-    pub(crate) const fn is_unavailable(&self) -> bool {
+    pub(crate) const fn is_outcome_unknown(&self) -> bool {
         matches!(self, Self::NotLeader(_) | Self::Unavailable(_) | Self::ShardUnavailable { .. })
     }
 
@@ -97,7 +97,7 @@ impl ServeError {
 }
 
 /// Returns a code and its fields, as HTTP headers or gRPC metadata.
-pub(crate) fn code_headers(code: ErrorCode) -> HeaderMap {
+pub(crate) fn error_code_headers(code: ErrorCode) -> HeaderMap {
     let mut headers = HeaderMap::new();
     headers.insert(fen_api::ERROR_CODE_KEY, HeaderValue::from_static(code.name()));
     if let Some(proposal) = code.proposal() {
@@ -180,12 +180,12 @@ mod tests {
     #[test]
     fn code_and_fields_do_not_depend_on_the_message() {
         for message in ["", "; it waits as proposal 9: fen approve 9"] {
-            let headers = code_headers(
+            let headers = error_code_headers(
                 ServeError::AwaitingApproval { proposal: 7, message: message.to_owned() }.code(),
             );
             assert_eq!(headers["fen-error-code"], "awaiting_approval");
             assert_eq!(headers["fen-proposal"], "7");
-            let headers = code_headers(ServeError::Forbidden(message.to_owned()).code());
+            let headers = error_code_headers(ServeError::Forbidden(message.to_owned()).code());
             assert_eq!(headers["fen-error-code"], "permission_denied");
             assert!(!headers.contains_key("fen-proposal"));
         }

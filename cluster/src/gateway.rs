@@ -61,7 +61,7 @@ mod verify;
 
 pub(crate) use execute::ExecuteError;
 
-use crate::error::{ServeError, client_message, code_headers};
+use crate::error::{ServeError, client_message, error_code_headers};
 use crate::node::NodeContext;
 use fen_api::{AGE_KEY, LEADER_KEY, READ_KEY, RETRY_KEY};
 use fen_net::NodeId;
@@ -73,7 +73,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Response, Status};
 
 /// The timeout for a call that specifies no deadline.
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+const DEFAULT_CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum timeout, whatever the caller requests.
 const CALL_TIMEOUT_MAX: Duration = Duration::from_mins(1);
 /// The retry delay that an overloaded node suggests.
@@ -104,7 +104,8 @@ pub(crate) struct CallContext {
 impl CallContext {
     /// Creates a call with this timeout. Leaders serve its reads unless replica reads are allowed.
     pub(crate) fn with_timeout(requested_timeout: Option<Duration>, allows_replica_reads: bool) -> Self {
-        let deadline = Instant::now() + requested_timeout.unwrap_or(DEFAULT_TIMEOUT).min(CALL_TIMEOUT_MAX);
+        let deadline =
+            Instant::now() + requested_timeout.unwrap_or(DEFAULT_CALL_TIMEOUT).min(CALL_TIMEOUT_MAX);
         let (age_ms, leader) = Default::default();
         Self { deadline, allows_replica_reads, wants_snapshot: false, wants_internal: false, age_ms, leader }
     }
@@ -120,8 +121,11 @@ impl CallContext {
         let text = |key: &str| metadata.get(key).and_then(|value| value.to_str().ok());
         let shortened =
             text(fen_api::TIMEOUT_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
-        let shortened = shortened.map(|timeout| timeout.min(DEFAULT_TIMEOUT));
-        Self::with_consistency(text("grpc-timeout").and_then(parse_timeout).or(shortened), text(READ_KEY))
+        let shortened = shortened.map(|timeout| timeout.min(DEFAULT_CALL_TIMEOUT));
+        Self::with_consistency(
+            text("grpc-timeout").and_then(parse_grpc_timeout).or(shortened),
+            text(READ_KEY),
+        )
     }
 
     /// Returns a call with the same deadline that only leaders serve.
@@ -136,7 +140,7 @@ impl CallContext {
         }
     }
 
-    fn record_age(&self, age_ms: u64) {
+    fn record_staleness(&self, age_ms: u64) {
         self.age_ms.fetch_max(age_ms, Ordering::Relaxed);
     }
 
@@ -145,7 +149,7 @@ impl CallContext {
     }
 
     /// Returns the staleness of the response, if replica reads were allowed.
-    pub(crate) fn age_ms(&self) -> Option<u64> {
+    pub(crate) fn staleness_ms(&self) -> Option<u64> {
         self.allows_replica_reads.then(|| self.age_ms.load(Ordering::Relaxed))
     }
 }
@@ -163,9 +167,9 @@ impl Gateway {
 
     /// Builds the response to a write. With a single shard it names the leader, so that the client can save a
     /// hop next time.
-    fn write_response<T>(&self, message: T, call: &CallContext) -> Response<T> {
+    fn build_write_response<T>(&self, message: T, call: &CallContext) -> Response<T> {
         let leader = Some(call.leader.load(Ordering::Relaxed)).filter(|leader| *leader != 0).map(NodeId);
-        let mut response = Self::read_response(message, call);
+        let mut response = Self::build_read_response(message, call);
         let has_one_shard = self.context.router.directory().shards.len() == 1;
         self.add_leader_hint(&mut response, leader.filter(|_| has_one_shard));
         response
@@ -192,9 +196,9 @@ impl Gateway {
     }
 
     /// Builds the response to a read, with its staleness if a replica served it.
-    fn read_response<T>(message: T, call: &CallContext) -> Response<T> {
+    fn build_read_response<T>(message: T, call: &CallContext) -> Response<T> {
         let mut response = Response::new(message);
-        if let Some(age) = call.age_ms().and_then(|age| age.to_string().parse().ok()) {
+        if let Some(age) = call.staleness_ms().and_then(|age| age.to_string().parse().ok()) {
             response.metadata_mut().insert(AGE_KEY, age);
         }
         response
@@ -203,7 +207,7 @@ impl Gateway {
 
 /// The error for a node without a cluster. A node that lost its disk is in the same state and must not
 /// bootstrap a second cluster.
-fn not_bootstrapped() -> ServeError {
+fn not_bootstrapped_error() -> ServeError {
     let message = "this node does not belong to a cluster: run fen cluster status to see whether to bootstrap \
          the cluster or replace the node";
     ServeError::Unavailable(message.to_owned())
@@ -227,7 +231,7 @@ fn to_grpc_status(error: ServeError) -> Status {
         ServeError::DiskFull(_) => tonic::Code::FailedPrecondition,
         ServeError::Busy => tonic::Code::ResourceExhausted,
     };
-    let metadata = tonic::metadata::MetadataMap::from_headers(code_headers(code));
+    let metadata = tonic::metadata::MetadataMap::from_headers(error_code_headers(code));
     let mut status = Status::with_metadata(grpc_code, client_message(code, &message), metadata);
     if status.code() == tonic::Code::ResourceExhausted {
         let retry = OVERLOAD_RETRY_DELAY_MS.to_string().parse().expect("digits are a valid metadata value");
@@ -237,7 +241,7 @@ fn to_grpc_status(error: ServeError) -> Status {
 }
 
 /// Parses a gRPC timeout: up to eight digits and a unit.
-fn parse_timeout(text: &str) -> Option<Duration> {
+fn parse_grpc_timeout(text: &str) -> Option<Duration> {
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     let count: u64 = digits.parse().ok().filter(|_| digits.len() <= 8)?;
     match unit {

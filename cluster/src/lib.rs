@@ -39,7 +39,7 @@ pub mod shard;
 pub mod traces;
 
 pub use config::{ArchiveConfig, Config, NodeResourceLimits, PemCredentials, SecurityConfig, TimingConfig};
-pub use environment::{ClientListener, NodeEnvironment};
+pub use environment::{ClientListenerMode, NodeEnvironment};
 pub use error::{ConfigError, NodeError, ServeError};
 pub use fen_book::home as route;
 pub use node::backup;

@@ -8,9 +8,9 @@
 
 mod spread;
 
-pub use spread::{SHARED_CPU_TIMING, set_timing};
+pub use spread::{SHARED_CPU_TIMING, write_raft_timing_config};
 
-use crate::certificates::{self, CaDirectory, CertificateError, write_private};
+use crate::certificates::{self, CaDirectory, CertificateError, write_owner_only_file};
 use crate::config::{
     AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, Config, NodeResourceLimits, SecurityConfig,
     TimingConfig,
@@ -36,7 +36,7 @@ const FREE_PORT_SEARCH_RANGE: Range<u16> = 10_000..21_000;
 /// The maximum number of base ports to try.
 const BASE_PORT_ATTEMPTS_MAX: usize = 1_000;
 
-/// The ports that [`LocalClusterLayout::free_port`] allocated, reserved against its other callers on this machine until
+/// The ports that [`LocalClusterLayout::reserve_base_port`] allocated, reserved against its other callers on this machine until
 /// this process exits. Nodes listen on TCP, so a UDP socket on the same port does not conflict with them.
 static RESERVED_PORTS: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
 
@@ -116,7 +116,7 @@ impl LocalClusterLayout {
     ///
     /// # Errors
     /// Returns an error if no free ports are found.
-    pub fn free_port(nodes: u16) -> io::Result<u16> {
+    pub fn reserve_base_port(nodes: u16) -> io::Result<u16> {
         for _attempt in 0..BASE_PORT_ATTEMPTS_MAX {
             let [.., high, low] = *uuid::Uuid::now_v7().as_bytes();
             let random = u16::from_be_bytes([high, low]);
@@ -169,15 +169,15 @@ impl LocalClusterLayout {
         let cluster = uuid::Uuid::now_v7().simple().to_string();
         let ca = if self.is_plaintext { None } else { Some(CaDirectory::open_or_create(directory)?) };
         if let Some(ca) = &ca {
-            ca.issue_client("client", directory, CERTIFICATE_DAYS)?;
+            ca.issue_client_certificate("client", directory, CERTIFICATE_DAYS)?;
         }
         for (index, file) in (0..self.nodes).zip(&files) {
             let config =
                 self.build_node_config(index, &cluster).map_err(|error| io_error(error.to_string()))?;
             let text = toml::to_string(&config).map_err(|error| io_error(error.to_string()))?;
-            write_private(file, &text).map_err(|error| io_error(error.to_string()))?;
+            write_owner_only_file(file, &text).map_err(|error| io_error(error.to_string()))?;
             if let Some(ca) = &ca {
-                ca.issue_node(&Config::read(file)?, CERTIFICATE_DAYS)?;
+                ca.issue_node_certificate(&Config::read(file)?, CERTIFICATE_DAYS)?;
             }
         }
         Ok(files)
@@ -241,7 +241,7 @@ pub fn enable_browser_consoles(files: &[PathBuf], port: u16) -> Result<(), Local
         {
             let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
             clients.insert("console_address".to_owned(), address.to_string().into());
-            write_private(file, &config.to_string()).map_err(|error| io_error(error.to_string()))?;
+            write_owner_only_file(file, &config.to_string()).map_err(|error| io_error(error.to_string()))?;
         }
     }
     Ok(())
@@ -290,11 +290,11 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Returns the same errors as [`LocalCluster::start`].
-    pub fn start_quietly(program: &Path, files: &[PathBuf]) -> Result<Self, LocalError> {
+    pub fn start_with_log_files(program: &Path, files: &[PathBuf]) -> Result<Self, LocalError> {
         Self::start_all_nodes(program, files, true, Vec::new())
     }
 
-    /// Like [`LocalCluster::start_quietly`], but starts each node through its own launcher, such as `nsenter`
+    /// Like [`LocalCluster::start_with_log_files`], but starts each node through its own launcher, such as `nsenter`
     /// with its options. The launcher must exec the program, so that the child process is the node.
     ///
     /// # Errors
@@ -427,7 +427,7 @@ impl LocalCluster {
         let id = 1 + self.nodes.iter().map(|node| node.config.node).max().unwrap_or(0);
         let node = &mut self.nodes[index];
         let io_error = |reason: String| LocalError::Io { path: node.file.display().to_string(), reason };
-        let port = LocalClusterLayout::free_port(1).map_err(|error| io_error(error.to_string()))?;
+        let port = LocalClusterLayout::reserve_base_port(1).map_err(|error| io_error(error.to_string()))?;
         let address_at = |port_offset| SocketAddr::new(node.config.client_address.ip(), port + port_offset);
         let is_plaintext = node.config.security.plaintext;
         let config = Config {
@@ -440,11 +440,11 @@ impl LocalCluster {
         };
         let text = toml::to_string(&config).map_err(|error| io_error(error.to_string()))?;
         let file = node.file.with_file_name(format!("node-{id}.toml"));
-        write_private(&file, &text).map_err(|error| io_error(error.to_string()))?;
+        write_owner_only_file(&file, &text).map_err(|error| io_error(error.to_string()))?;
         let config = Config::read(&file)?;
         if !is_plaintext {
             let data_directory = file.parent().unwrap_or(Path::new(""));
-            CaDirectory::open(data_directory)?.issue_node(&config, CERTIFICATE_DAYS)?;
+            CaDirectory::open(data_directory)?.issue_node_certificate(&config, CERTIFICATE_DAYS)?;
         }
         let addresses = (id, config.peer_address, config.client_address);
         *node = LocalNode { file, config, child: None };

@@ -61,7 +61,7 @@ use crate::directory::{
 };
 use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest};
-use crate::shard::membership::status_message;
+use crate::shard::membership::group_status_to_wire;
 use access::NodeAccess;
 use customers::NodeCustomers;
 use fen_api::wire;
@@ -113,9 +113,9 @@ impl NodeContext {
         let proposers = self.router.proposers();
         let shards = proposers
             .iter()
-            .map(|proposer| status_message(proposer.group().id(), &proposer.group().status()));
+            .map(|proposer| group_status_to_wire(proposer.group().id(), &proposer.group().status()));
         let directory_status =
-            self.router.directory_group().map(|group| status_message(group.id(), &group.status()));
+            self.router.directory_group().map(|group| group_status_to_wire(group.id(), &group.status()));
         let mut groups: Vec<wire::GroupStatus> = directory_status.into_iter().chain(shards).collect();
         groups.sort_by_key(|group| group.group);
         for group in &mut groups {
@@ -132,7 +132,7 @@ impl NodeContext {
             client_address: entry.client_address.clone(),
         };
         let nodes = directory.nodes.iter().map(node).collect();
-        let shards_last = directory.next_shard() - 1;
+        let shards_last = directory.next_shard_number() - 1;
         wire::StatusReply {
             cluster_id: self.cluster.clone(),
             node: self.node.0,
@@ -140,7 +140,7 @@ impl NodeContext {
             nodes,
             shards_last,
             behaviour: u32::from(directory.behaviour),
-            clock_ahead_ms: self.router.clocks().ahead_ms(),
+            clock_ahead_ms: self.router.clocks().offset_from_median_ms(),
             access: directory.access.enforcement_mode().name().to_owned(),
             standby: self.standby_status(&directory),
             fence: self.fence_status(),
@@ -225,7 +225,7 @@ impl NodeContext {
             })
             .collect();
         self.initialise_directory(nodes, (request.shards, replicas), deadline).await?;
-        self.wait_for_behaviour(self.router.latest_directory(deadline).await?.behaviour, deadline).await
+        self.wait_for_behaviour(self.router.read_latest_directory(deadline).await?.behaviour, deadline).await
     }
 
     /// Waits until a behaviour version is in every shard's log. Anything submitted earlier would follow the
@@ -254,7 +254,7 @@ impl NodeContext {
                 ids: vec![to.0],
             }));
         if group == GroupId::DIRECTORY {
-            return self.router.request_directory(&request, deadline).await.map(|_| ());
+            return self.router.request_from_directory_leader(&request, deadline).await.map(|_| ());
         }
         let directory = self.router.directory();
         if directory.shard_entry(group).is_none() {
@@ -288,13 +288,14 @@ impl NodeContext {
     /// Returns the balancer's plan, from the directory's leader.
     pub async fn rebalance_plan(&self, deadline: Instant) -> Result<wire::RebalancePlan, ServeError> {
         self.check_has_balancer()?;
-        let response = self.router.request_directory(&PeerRequest::RebalancePlan, deadline).await?;
+        let response =
+            self.router.request_from_directory_leader(&PeerRequest::RebalancePlan, deadline).await?;
         peer_request::decode_message(response)
     }
 
     /// Returns the steps that remain until the cluster reaches its desired state.
     pub async fn remaining_plan_steps(&self, deadline: Instant) -> Result<wire::PlanReply, ServeError> {
-        let response = self.router.request_directory(&PeerRequest::Plan, deadline).await?;
+        let response = self.router.request_from_directory_leader(&PeerRequest::Plan, deadline).await?;
         peer_request::decode_message(response)
     }
 }

@@ -17,7 +17,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::wire;
 use fen_net::NodeId;
 use prost::Message;
-use reads::{BY_NAME_SINCE, NAMED_QUERY_TAG};
+use reads::{NAMED_QUERIES_SINCE_PROTOCOL, NAMED_QUERY_TAG};
 use std::sync::Arc;
 
 /// A request to one shard or to the cluster directory.
@@ -139,7 +139,7 @@ const STANDBY_ENTRIES_TAG: u8 = 38;
 /// The tag of a request or response that carries a log time. The time follows, then the rest of the message.
 const LOG_TIME_TAG: u8 = 33;
 
-fn put_time(bytes: &mut BytesMut, log_time: Option<u64>) {
+fn put_log_time(bytes: &mut BytesMut, log_time: Option<u64>) {
     if let Some(time) = log_time {
         bytes.put_u8(LOG_TIME_TAG);
         bytes.put_u64_le(time);
@@ -147,7 +147,7 @@ fn put_time(bytes: &mut BytesMut, log_time: Option<u64>) {
 }
 
 /// Splits a request or response into its log time, if any, and the remaining bytes.
-pub(crate) fn take_time(mut bytes: Bytes) -> (Option<u64>, Bytes) {
+pub(crate) fn split_log_time(mut bytes: Bytes) -> (Option<u64>, Bytes) {
     if bytes.first() != Some(&LOG_TIME_TAG) || bytes.len() < 9 {
         return (None, bytes);
     }
@@ -158,7 +158,7 @@ pub(crate) fn take_time(mut bytes: Bytes) -> (Option<u64>, Bytes) {
 
 /// Returns whether nodes that use `protocol` can decode this encoded request.
 pub(crate) fn is_decodable_by(protocol: u16, request: &[u8]) -> bool {
-    protocol >= BY_NAME_SINCE
+    protocol >= NAMED_QUERIES_SINCE_PROTOCOL
         || !matches!(
             request,
             [NAMED_QUERY_TAG, ..] | [STALE_READ_TAG | FOLLOWER_READ_TAG, NAMED_QUERY_TAG, ..]
@@ -174,7 +174,7 @@ impl PeerRequest {
     /// Encodes the request for a node that uses `protocol`, with the latest log time known to the sender.
     pub(crate) fn encode_for_protocol(&self, protocol: u16, log_time: Option<u64>) -> Bytes {
         let mut bytes = BytesMut::new();
-        put_time(&mut bytes, log_time);
+        put_log_time(&mut bytes, log_time);
         match self {
             Self::Submit(command) => {
                 bytes.reserve(3 + command.body.len());
@@ -345,13 +345,16 @@ pub fn decode_message<M: Message + Default>(bytes: Bytes) -> Result<M, ServeErro
 
 /// Encodes a response or error.
 pub fn encode_response(response: &Result<Bytes, ServeError>) -> Bytes {
-    encode_response_at(None, response)
+    encode_response_with_log_time(None, response)
 }
 
 /// Encodes a response or error with the latest log time known to the responding node.
-pub(crate) fn encode_response_at(log_time: Option<u64>, response: &Result<Bytes, ServeError>) -> Bytes {
+pub(crate) fn encode_response_with_log_time(
+    log_time: Option<u64>,
+    response: &Result<Bytes, ServeError>,
+) -> Bytes {
     let mut bytes = BytesMut::new();
-    put_time(&mut bytes, log_time);
+    put_log_time(&mut bytes, log_time);
     match response {
         Ok(response) => {
             bytes.reserve(1 + response.len());
@@ -505,7 +508,7 @@ mod tests {
             PeerRequest::StaleRead(ShardQuery::Archive(wire::ArchiveRequest { before: -7 })),
         ];
         for request in all {
-            for protocol in [BY_NAME_SINCE - 1, BY_NAME_SINCE] {
+            for protocol in [NAMED_QUERIES_SINCE_PROTOCOL - 1, NAMED_QUERIES_SINCE_PROTOCOL] {
                 assert_eq!(
                     PeerRequest::decode(request.encode_for_protocol(protocol, None)).unwrap(),
                     request
@@ -513,13 +516,16 @@ mod tests {
             }
         }
         let stale_read = PeerRequest::StaleRead(ShardQuery::Portfolio);
-        assert!(is_decodable_by(BY_NAME_SINCE - 1, &stale_read.encode()));
-        assert!(!is_decodable_by(BY_NAME_SINCE - 1, &stale_read.encode_for_protocol(BY_NAME_SINCE, None)));
-        let timed = take_time(PeerRequest::Plan.encode_for_protocol(0, Some(77)));
+        assert!(is_decodable_by(NAMED_QUERIES_SINCE_PROTOCOL - 1, &stale_read.encode()));
+        assert!(!is_decodable_by(
+            NAMED_QUERIES_SINCE_PROTOCOL - 1,
+            &stale_read.encode_for_protocol(NAMED_QUERIES_SINCE_PROTOCOL, None)
+        ));
+        let timed = split_log_time(PeerRequest::Plan.encode_for_protocol(0, Some(77)));
         assert_eq!((timed.0, PeerRequest::decode(timed.1).unwrap()), (Some(77), PeerRequest::Plan));
-        let timed = take_time(encode_response_at(Some(78), &Err(ServeError::Busy)));
+        let timed = split_log_time(encode_response_with_log_time(Some(78), &Err(ServeError::Busy)));
         assert_eq!((timed.0, decode_response(timed.1)), (Some(78), Err(ServeError::Busy)));
-        assert_eq!(take_time(PeerRequest::Plan.encode()).0, None);
+        assert_eq!(split_log_time(PeerRequest::Plan.encode()).0, None);
     }
 
     #[test]

@@ -9,7 +9,7 @@
 
 use crate::config::Config;
 use crate::directory::{self, Directory, DirectoryMachine, ShardEntry};
-use crate::environment::{ClientListener, NodeEnvironment};
+use crate::environment::{ClientListenerMode, NodeEnvironment};
 use crate::error::{FatalError, NodeError};
 use crate::gateway::Gateway;
 use crate::gateway::listener::GatewayListener;
@@ -29,10 +29,10 @@ use crate::node::{
     NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,
     leadership_transfer, log_notices, reconciler, security_courier, standby, zone,
 };
-use crate::shard::copy_start::CopyStart;
+use crate::shard::copy_start::CopiedShardLogStart;
 use crate::shard::proposer::Proposer;
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
-use crate::shard::{ShardMachine, read_meta, shard_dir};
+use crate::shard::{ShardMachine, read_snapshot_mark, shard_dir};
 use fen_lookup::Lookup;
 use fen_net::{
     ClusterId, Credentials, LinkPool, ListenerHandle, NodeId, PeerListener, PeerVersions, ReleaseVersions,
@@ -156,12 +156,12 @@ impl Node {
         let listener = PeerListener::bind_with_transport(wire, address, cluster, node, security)
             .await?
             .with_versions(peer_versions);
-        let peer_listener = builder.start_directory(machine, listener).await?;
+        let peer_listener = builder.start_directory_group(machine, listener).await?;
         let machine = match builder.environment.listener {
-            ClientListener::Network => {
+            ClientListenerMode::Network => {
                 Some(HostResources { data: builder.config.data.clone(), credentials: credentials.clone() })
             }
-            ClientListener::InProcess => None,
+            ClientListenerMode::InProcess => None,
         };
         let (archiver, access) = (builder.build_archiver(cluster), builder.build_node_access(node)?);
         let context = Arc::new(NodeContext {
@@ -182,11 +182,11 @@ impl Node {
         let sites = standby::start(context.router.clone(), &builder.environment, cluster.0).await;
         let gateway = Gateway::new(context.clone());
         let client_listener = match builder.environment.listener {
-            ClientListener::Network => {
+            ClientListenerMode::Network => {
                 let (gateway, failed) = (gateway.clone(), failed.clone());
                 Some(GatewayListener::open(&builder.config, gateway, failed, credentials.clone()).await?)
             }
-            ClientListener::InProcess => None,
+            ClientListenerMode::InProcess => None,
         };
         let settings = watch::Sender::new(builder.config.clone());
         let router = builder.router.clone();
@@ -258,17 +258,17 @@ impl Node {
 
     /// Waits until an operator requests a restart. The caller should then [`Self::stop`] the node and start
     /// the installed binary.
-    pub async fn restart_requested(&self) {
+    pub async fn wait_for_restart_request(&self) {
         self.context.restart.notified().await;
     }
 
     /// Waits until the node fails fatally, and returns the reason.
     pub async fn wait_for_fatal_error(&self) -> String {
-        self.fatal_error().await.to_string()
+        self.wait_until_failed().await.to_string()
     }
 
     /// Waits until the node fails fatally, and returns the error.
-    pub async fn fatal_error(&self) -> FatalError {
+    pub async fn wait_until_failed(&self) -> FatalError {
         let (mut failed, mut changes, mut stale) =
             (self.failed.clone(), self.changes.clone(), self.stale.clone());
         let too_old = changes.wait_for(|directory| is_too_old(self.release, directory).is_some());
@@ -330,11 +330,11 @@ impl ShardStarter {
     /// Creates the access control for this node's client listener.
     fn build_node_access(&self, node: NodeId) -> Result<NodeAccess, NodeError> {
         Ok(match self.environment.listener {
-            ClientListener::Network => {
+            ClientListenerMode::Network => {
                 let audit_storage = (self.config.data.as_path(), self.config.audit.file_limits());
                 NodeAccess::open(node.0, audit_storage, self.config.security.tokens.as_ref())?
             }
-            ClientListener::InProcess => NodeAccess::for_internal_node(node.0),
+            ClientListenerMode::InProcess => NodeAccess::for_internal_node(node.0),
         })
     }
 
@@ -352,7 +352,7 @@ impl ShardStarter {
 
     /// Starts the cluster directory, which lists the peers. No peer is accepted before it has been read.
     /// Until the peers have been contacted, the group is unreachable on this node and does not request votes.
-    async fn start_directory(
+    async fn start_directory_group(
         &self,
         machine: DirectoryMachine,
         listener: PeerListener,
@@ -361,7 +361,7 @@ impl ShardStarter {
         directory.set_election_enabled(false);
         self.links.peer_versions().set_peers(self.router.directory().peer_identities());
         let peers = listener.serve(Arc::new(self.groups.clone()))?;
-        if let Err(stale) = stale_disk::contact_peers(&self.links, &self.router).await {
+        if let Err(stale) = stale_disk::handshake_with_peers(&self.links, &self.router).await {
             directory.stop().await;
             return Err(stale);
         }
@@ -399,7 +399,7 @@ impl ShardStarter {
                     && let Some(proposer) = self.router.proposer(GroupId(shard.group))
                 {
                     self.stop_shard(&proposer).await;
-                } else if failures.stays_stopped() {
+                } else if failures.is_stopped_on_unconfirmed_failure() {
                     continue;
                 }
                 if let Some(proposer) = self.router.proposer(GroupId(shard.group)) {
@@ -454,7 +454,11 @@ impl ShardStarter {
     /// preliminary copy while customers are still served, so that little remains to fetch once they are
     /// paused; the first bootstrap node then makes the final copy. Returns `false` if no copy can be made yet
     /// or the attempt fails.
-    async fn ensure_copy(&self, shard: &ShardEntry, directory: &Directory) -> Result<bool, NodeError> {
+    async fn ensure_parent_ledger_copy(
+        &self,
+        shard: &ShardEntry,
+        directory: &Directory,
+    ) -> Result<bool, NodeError> {
         let Some(shard_split) =
             directory.active_split().filter(|shard_split| shard_split.shard.group == shard.group)
         else {
@@ -463,7 +467,7 @@ impl ShardStarter {
         let shard_dir = ShardDir::open(self.environment.disk.clone(), shard_dir(shard.group))?;
         let (has_any, is_initialized) = {
             let store = shard_dir.open_checkpoint_store()?;
-            (store.generation_number() > 0, read_meta(store.header())?.position.is_some())
+            (store.generation_number() > 0, read_snapshot_mark(store.header())?.position.is_some())
         };
         let (at_least, mark) = if self.makes_final_copy(shard, directory) {
             let peer = |node: &u64| {
@@ -482,7 +486,7 @@ impl ShardStarter {
             return Ok(true);
         }
         let groups = (GroupId(shard_split.parent), GroupId(shard.group));
-        let start = CopyStart { mark, followed: shard_split.copied_at };
+        let start = CopiedShardLogStart { mark, followed: shard_split.copied_at };
         match self.snapshot_fetcher().copy_shard_state(groups, shard_dir, at_least, start).await {
             Ok(from) => tracing::info!(shard = shard.group, %from, "copied the parent shard's ledger"),
             Err(error) => {
@@ -499,7 +503,7 @@ impl ShardStarter {
         directory: &Directory,
     ) -> Result<ShardStartOutcome, NodeError> {
         let id = GroupId(shard.group);
-        if !self.ensure_copy(shard, directory).await? {
+        if !self.ensure_parent_ledger_copy(shard, directory).await? {
             return Ok(ShardStartOutcome::NotYet);
         }
         let (disk, executor) = (self.environment.disk.clone(), self.environment.executor.clone());
@@ -593,7 +597,7 @@ async fn run_periodic_tasks(
     let sampling = async {
         if let Some(context) = sampled_context {
             tokio::join!(
-                last_hour::sample_loop(context.clone()),
+                last_hour::run_activity_sampler(context.clone()),
                 customers::maintain_keys_and_local_file(context)
             );
         }

@@ -16,7 +16,7 @@ use tracing::field::Empty;
 pub const TRACING_TARGET: &str = "fen_traces";
 
 /// Creates the span for a client call.
-pub(crate) fn call_span(call: &str, headers: &HeaderMap) -> Span {
+pub(crate) fn client_call_span(call: &str, headers: &HeaderMap) -> Span {
     let span = tracing::info_span!(target: TRACING_TARGET, "call", otel.name = call, otel.kind = "server", outcome = Empty, otel.status_code = Empty);
     link_to_parent(&span, headers);
     span
@@ -31,7 +31,7 @@ pub(crate) fn record_outcome(call: &Span, outcome: &'static str) {
 }
 
 /// Creates the span for a request to a group's leader, local or remote.
-pub(crate) fn group_span(group: GroupId) -> Span {
+pub(crate) fn leader_request_span(group: GroupId) -> Span {
     tracing::info_span!(target: TRACING_TARGET, "ask", otel.name = %name(group.0), otel.kind = "client", leader = Empty)
 }
 

@@ -114,7 +114,8 @@ async fn restore_cluster_at(backups: &Path, restore_point: &RestorePoint) -> Tes
             "feed".clone_into(&mut config.cluster);
         }
         let restored =
-            backup::restore_until(backups, (None, restore_point), configs, None, &ignore_progress).unwrap();
+            backup::restore_to_point_in_time(backups, (None, restore_point), configs, None, &ignore_progress)
+                .unwrap();
         assert_eq!((restored.shards, &restored.nodes[..]), (2, &[1, 2, 3][..]));
     };
     TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), restore).await
@@ -196,7 +197,7 @@ async fn point_in_time_restore_is_consistent() {
     let at = |nanoseconds| RestorePoint { nanoseconds, archive: archive.path().to_owned() };
     let restore_error = |restore_point| {
         let configs = [Config { cluster: "feed".to_owned(), ..test_cluster.configs[0].clone() }];
-        let restored = backup::restore_until(
+        let restored = backup::restore_to_point_in_time(
             backups.path(),
             (None, &at(restore_point)),
             &configs,

@@ -319,7 +319,7 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     // Customer 2 existed at that time and is in the backup, but was erased since.
     let point = RestorePoint { nanoseconds, archive };
     let restored = start_from(|configs| {
-        backup::restore_until(backups.as_path(), (None, &point), configs, None, &|_| {}).unwrap();
+        backup::restore_to_point_in_time(backups.as_path(), (None, &point), configs, None, &|_| {}).unwrap();
     })
     .await;
     wait_until("the archive supplies the keys", async || {

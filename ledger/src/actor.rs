@@ -86,7 +86,7 @@ impl Actor<'_> {
     /// # Errors
     /// Returns the same errors as that method.
     pub fn submit(&self, body: Body) -> LedgerResult<Ticket> {
-        self.ledger.submit_for(Some(&self.name), body)
+        self.ledger.submit_as_actor(Some(&self.name), body)
     }
 
     /// Like [`Ledger::try_submit`], attributed to this caller.
@@ -94,7 +94,7 @@ impl Actor<'_> {
     /// # Errors
     /// Returns the same errors as that method.
     pub fn try_submit(&self, body: Body) -> LedgerResult<Result<Ticket, Body>> {
-        self.ledger.try_submit_for(Some(&self.name), body)
+        self.ledger.try_submit_as_actor(Some(&self.name), body)
     }
 }
 
@@ -109,7 +109,7 @@ enum CallerLookup {
     InJournal,
 }
 
-fn caller_records(caller_records: &RecordedCallers, number: RecordNumber) -> Option<CallerLookup> {
+fn caller_without_search(caller_records: &RecordedCallers, number: RecordNumber) -> Option<CallerLookup> {
     match caller_records.since {
         Some(since) if number < since => Some(CallerLookup::Unknown),
         Some(_) if number >= caller_records.told_at => Some(CallerLookup::Found(caller_records.name.clone())),
@@ -135,21 +135,21 @@ fn caller_before_record(
 }
 
 /// Finds the caller of the tail record with this number, or of whatever immediately precedes it.
-fn tail_caller(book: &Book, callers: &RecordedCallers, number: RecordNumber) -> CallerLookup {
-    caller_records(callers, number)
+fn find_tail_record_caller(book: &Book, callers: &RecordedCallers, number: RecordNumber) -> CallerLookup {
+    caller_without_search(callers, number)
         .unwrap_or_else(|| caller_before_record(book, callers, number, Timestamp::MAX))
 }
 
 /// Finds the caller of a sealed record.
-fn sealed_caller(
+fn find_sealed_record_caller(
     journal: &Journal,
     callers: &RecordedCallers,
     number: RecordNumber,
 ) -> LedgerResult<Option<String>> {
-    match caller_records(callers, number) {
+    match caller_without_search(callers, number) {
         Some(CallerLookup::Found(name)) => Ok(Some(name)),
         Some(_) => Ok(None),
-        None => search_sealed(journal, callers, number, Timestamp::MAX),
+        None => search_sealed_for_caller(journal, callers, number, Timestamp::MAX),
     }
 }
 
@@ -165,7 +165,7 @@ fn find_account_opener(book: &Book, callers: &RecordedCallers, timestamp: Timest
     }
 }
 
-/// Returns the callers who opened accounts, in the order of the ids, like [`requested_by`]. No caller is
+/// Returns the callers who opened accounts, in the order of the ids, like [`find_transfer_callers`]. No caller is
 /// recorded for an account imported with a past timestamp.
 ///
 /// # Errors
@@ -184,14 +184,14 @@ pub fn opened_by(history: &impl Past, ids: &[AccountId]) -> LedgerResult<Vec<Opt
     let resolve = |found| match (found, history.journal()) {
         (Some((_, CallerLookup::Found(name))), _) => Ok(Some(name)),
         (Some((timestamp, CallerLookup::Sealed(number))), Some(journal)) => {
-            search_sealed(journal, &callers, number, timestamp)
+            search_sealed_for_caller(journal, &callers, number, timestamp)
         }
         (Some((timestamp, CallerLookup::InJournal)), Some(journal)) => {
-            let number = journal.number_at_timestamp(timestamp).map_err(corrupt_history)?;
+            let number = journal.number_at_timestamp(timestamp).map_err(corruption_error)?;
             if callers.since.is_none_or(|since| number < since) {
                 return Ok(None);
             }
-            search_sealed(journal, &callers, number.min(callers.told_at), timestamp)
+            search_sealed_for_caller(journal, &callers, number.min(callers.told_at), timestamp)
         }
         (None | Some(_), _) => Ok(None),
     };
@@ -203,14 +203,14 @@ pub fn opened_by(history: &impl Past, ids: &[AccountId]) -> LedgerResult<Vec<Opt
 ///
 /// # Errors
 /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
-pub fn requested_by(history: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
+pub fn find_transfer_callers(history: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
     let requested_ids = ids.to_vec();
     let (lookups, callers, tail_start) = history.look(move |book| {
         let callers = book.recorded_callers().clone();
         let look_up = |id: &TransferId| {
             let Some(record) = book.tail().find(*id) else { return CallerLookup::InJournal };
             let number = book.tail_number_at_timestamp(record.timestamp).unwrap_or_else(|| book.tail_start());
-            tail_caller(book, &callers, number)
+            find_tail_record_caller(book, &callers, number)
         };
         (requested_ids.iter().map(look_up).collect::<Vec<_>>(), callers.clone(), book.tail_start())
     })?;
@@ -221,13 +221,13 @@ pub fn requested_by(history: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec
             (CallerLookup::Found(name), _) => Some(name),
             (CallerLookup::Unknown, _) | (_, None) => None,
             (CallerLookup::Sealed(number), Some(journal)) => {
-                search_sealed(journal, &callers, number, Timestamp::MAX)?
+                search_sealed_for_caller(journal, &callers, number, Timestamp::MAX)?
             }
             (CallerLookup::InJournal, Some(journal)) => {
-                let found = journal.find_transfers_before(tail_start, &[*id]).map_err(corrupt_history)?;
+                let found = journal.find_transfers_before(tail_start, &[*id]).map_err(corruption_error)?;
                 match found.first().map(|(_, found)| found.number) {
                     None => None,
-                    Some(number) => sealed_caller(journal, &callers, number)?,
+                    Some(number) => find_sealed_record_caller(journal, &callers, number)?,
                 }
             }
         });
@@ -236,13 +236,13 @@ pub fn requested_by(history: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "`map_err` passes the error by value")]
-fn corrupt_history(error: fen_store::journal::JournalError) -> LedgerError {
+fn corruption_error(error: fen_store::journal::JournalError) -> LedgerError {
     LedgerError::Damaged(error_message(&error))
 }
 
 /// Searches the sealed records before a number for the last caller named before a timestamp. Returns an empty
 /// name if none was named since callers began to be recorded.
-fn search_sealed(
+fn search_sealed_for_caller(
     journal: &Journal,
     callers: &RecordedCallers,
     number: RecordNumber,
@@ -256,10 +256,10 @@ fn search_sealed(
     match (name, error) {
         (Some(name), _) => Ok(Some(name)),
         (None, None) => Ok(Some(String::new())),
-        (None, Some(error)) => Err(corrupt_history(error)),
+        (None, Some(error)) => Err(corruption_error(error)),
     }
 }
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::requested_by as asked_by;
+pub use self::find_transfer_callers as asked_by;

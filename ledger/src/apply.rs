@@ -33,7 +33,7 @@ const URGENT_RETIREMENT_STEPS: usize = 32;
 const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// The timeout for waiting for the seal thread before checking whether the disk is full.
-const SEAL_TIMEOUT: Duration = Duration::from_millis(20);
+const SEAL_WAIT_INTERVAL: Duration = Duration::from_millis(20);
 
 /// On close, a checkpoint is written if the bytes logged exceed the checkpoint threshold divided by this
 /// number. Replaying less than that is faster than writing the pages that it changed.
@@ -95,7 +95,7 @@ impl ApplyProgress {
 impl ApplyThread {
     /// Runs until the log thread has exited and all of its entries are applied.
     pub(crate) fn run(mut self, durable: &Receiver<Vec<LoggedSubmission>>) {
-        self.publish_expiry();
+        self.publish_next_expiry();
         while let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.run_apply_loop(durable))) {
             self.recover_from_panic(panic);
         }
@@ -109,28 +109,28 @@ impl ApplyThread {
         if self.progress.fatal_error.is_some() || !self.progress.unsealed.is_empty() {
             return;
         }
-        self.copy_all_pages();
+        self.copy_remaining_checkpoint_pages();
         if self.progress.bytes_since_checkpoint > self.checkpoint_bytes / CLOSING_CHECKPOINT_DIVISOR {
             self.begin_checkpoint();
-            self.copy_all_pages();
+            self.copy_remaining_checkpoint_pages();
         }
     }
 
-    fn copy_all_pages(&mut self) {
+    fn copy_remaining_checkpoint_pages(&mut self) {
         while self.progress.pages_are_pending {
-            self.copy_pages();
+            self.copy_next_checkpoint_pages();
         }
     }
 
     fn run_apply_loop(&mut self, durable: &Receiver<Vec<LoggedSubmission>>) {
-        self.apply_waiting();
+        self.apply_queued_commands();
         loop {
             // While a checkpoint runs, copy its pages between commits as fast as they can be written.
             self.advance_retirement();
             let has_work = self.progress.pages_are_pending || self.progress.is_retiring;
             let idle = if has_work { CHECKPOINT_POLL_INTERVAL } else { Duration::MAX };
             if self.progress.pages_are_pending && !self.to_checkpoint.is_full() {
-                self.copy_pages();
+                self.copy_next_checkpoint_pages();
             }
             let batch = select! {
                 recv(durable) -> batch => match batch {
@@ -143,13 +143,13 @@ impl ApplyThread {
             };
             if let Some(batch) = batch {
                 self.progress.waiting.extend(batch);
-                self.apply_waiting();
+                self.apply_queued_commands();
             }
-            self.serve_waiting();
+            self.drain_notifications_and_reads();
         }
     }
 
-    fn serve_waiting(&mut self) {
+    fn drain_notifications_and_reads(&mut self) {
         while let Ok(notification) = self.notifications.try_recv() {
             self.handle_notification(Some(notification));
         }
@@ -188,7 +188,7 @@ impl ApplyThread {
         }
     }
 
-    fn apply_waiting(&mut self) {
+    fn apply_queued_commands(&mut self) {
         while let Some(logged) = self.progress.waiting.pop_front() {
             self.progress.segment = Some(logged.segment);
             let logged = self.progress.applying.insert(logged);
@@ -209,7 +209,7 @@ impl ApplyThread {
             self.progress.unsealed.extend(self.shard.take_full_chunks());
             self.seal();
         }
-        self.publish_expiry();
+        self.publish_next_expiry();
         self.begin_checkpoint_if_due();
     }
 
@@ -217,7 +217,7 @@ impl ApplyThread {
     /// commands and queries continue.
     fn seal(&mut self) {
         while let Some(chunk) = self.progress.unsealed.pop_front() {
-            match self.to_seal.send_timeout(chunk, SEAL_TIMEOUT) {
+            match self.to_seal.send_timeout(chunk, SEAL_WAIT_INTERVAL) {
                 Ok(()) => self.progress.sealing += 1,
                 Err(SendTimeoutError::Timeout(chunk)) => {
                     self.progress.unsealed.push_front(chunk);
@@ -248,7 +248,7 @@ impl ApplyThread {
         self.progress.unsealed = unsealed.into();
         self.progress.bytes_since_checkpoint = replayed_bytes;
         send_reply(failed.submission.reply, reply);
-        self.publish_expiry();
+        self.publish_next_expiry();
     }
 
     /// Waits until the background threads have finished all work for this shard. Abandons a checkpoint that
@@ -264,7 +264,7 @@ impl ApplyThread {
             if !is_in_flight && self.progress.unsealed.is_empty() {
                 return Ok(());
             }
-            match self.notifications.recv_timeout(SEAL_TIMEOUT) {
+            match self.notifications.recv_timeout(SEAL_WAIT_INTERVAL) {
                 Ok(ApplyNotification::ChunkSealed(_)) => self.progress.sealing -= 1,
                 Ok(ApplyNotification::CheckpointDone(_)) => self.progress.checkpoint_is_running = false,
                 Ok(ApplyNotification::StorageFailed(error)) => return Err(error),
@@ -276,7 +276,7 @@ impl ApplyThread {
         }
     }
 
-    fn publish_expiry(&self) {
+    fn publish_next_expiry(&self) {
         let next = self.shard.book().next_expiry().unwrap_or(Timestamp::MAX);
         self.next_expiry.store(next.get(), Ordering::Release);
     }
@@ -318,7 +318,7 @@ impl ApplyThread {
         self.progress.bytes_since_checkpoint = 0;
     }
 
-    fn copy_pages(&mut self) {
+    fn copy_next_checkpoint_pages(&mut self) {
         let next = self.shard.take_frozen(PAGES_PER_STEP);
         self.progress.pages_are_pending = next.is_some();
         let _stopped = self.to_checkpoint.send(next.map_or(CheckpointWork::End, CheckpointWork::Pages));

@@ -10,7 +10,7 @@
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::Past;
 use crate::statement::{PeriodBound, bound_at_timestamp};
-use fen_book::accounts::client_view;
+use fen_book::accounts::account_without_internal_fields;
 use fen_book::{Account, AccountSlot, Book, BusinessDate, RecordNumber, Timestamp};
 use fen_store::journal::PastBalances;
 use fen_terms::Day;
@@ -34,7 +34,7 @@ impl AsOf<'_> {
     pub fn accounts(&self) -> impl Iterator<Item = Account> + '_ {
         let slots = (0u32..).take(self.book.accounts().len()).map(AccountSlot::new);
         slots.filter_map(|slot| {
-            let account = client_view(&self.book.accounts().read(slot));
+            let account = account_without_internal_fields(&self.book.accounts().read(slot));
             // In-flight cross-shard payments were not booked yet.
             let as_of = self.past_balances.get(slot).copied();
             let as_of = as_of.unwrap_or_else(|| self.book.recorded_balances(slot));

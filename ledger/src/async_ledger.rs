@@ -1,7 +1,7 @@
 //! Async access to a ledger: awaitable commands, and queries that run on the ledger's own thread pool.
 //!
 //! **Invariants.** An awaited call never blocks its task's thread. Threads are started on demand from the
-//! first query, up to [`THREADS_MAX`], and end with the ledger. A panic in a query is reported only to its
+//! first query, up to [`QUERY_THREADS_MAX`], and end with the ledger. A panic in a query is reported only to its
 //! caller.
 
 use crate::error::{LedgerError, LedgerResult, error_message};
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The maximum number of concurrent queries.
-const THREADS_MAX: usize = 8;
+const QUERY_THREADS_MAX: usize = 8;
 
 type QueuedQuery = Box<dyn FnOnce() + Send>;
 
@@ -36,7 +36,7 @@ impl Default for QueryPool {
 impl QueryPool {
     fn submit(&self, query_fn: QueuedQuery) -> LedgerResult<()> {
         let in_flight = self.in_flight.fetch_add(1, Ordering::AcqRel) + 1;
-        let grow = |threads: usize| (threads < in_flight.min(THREADS_MAX)).then_some(threads + 1);
+        let grow = |threads: usize| (threads < in_flight.min(QUERY_THREADS_MAX)).then_some(threads + 1);
         if let Ok(threads) = self.threads.fetch_update(Ordering::AcqRel, Ordering::Acquire, grow) {
             let (receiver, in_flight) = (self.receiver.clone(), self.in_flight.clone());
             let worker = move || {

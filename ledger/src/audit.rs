@@ -12,7 +12,7 @@ pub use sealed::{AuditPosition, SealedAudit};
 use crate::LedgerResult;
 use crate::shard::Shard;
 use crate::totals::LedgerTotals;
-use fen_book::non_money::{Applied, NonMoneyReader, ReadStep};
+use fen_book::non_money::{Applied, NonMoneyReadStep, NonMoneyReader};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountSlot, Amount, Balances, Book, CHUNK_RECORDS, RecordNumber,
     Transfer, TransferFlags, TransferId,
@@ -142,7 +142,7 @@ impl BalanceRecount {
     }
 
     /// Marks the chunks of an unreadable range of records as lost.
-    fn mark_lost(&mut self, from: RecordNumber, to: RecordNumber) {
+    fn mark_chunks_lost(&mut self, from: RecordNumber, to: RecordNumber) {
         if from < to {
             self.lost.extend(chunk_of(from)..=chunk_of(RecordNumber::new(to.get() - 1)));
         }
@@ -157,11 +157,13 @@ impl BalanceRecount {
         }
         let is_new =
             starts_chunk || next.is_zero() || chunk_of(RecordNumber::new(next.get() - 1)) < chunk_of(number);
-        self.mark_lost(next, number);
+        self.mark_chunks_lost(next, number);
         if is_new && !self.lost.is_empty() {
             let openings = journal.segment(chunk_of(number));
             let loaded = openings.and_then(|segment| {
-                segment.for_each_opening_balance(&mut |slot, opening| self.resume_from(slot, opening))
+                segment.for_each_opening_balance(&mut |slot, opening| {
+                    self.resume_from_opening_balances(slot, opening);
+                })
             });
             if let Err(error) = loaded {
                 self.record_error(error.to_string());
@@ -169,7 +171,7 @@ impl BalanceRecount {
         }
     }
 
-    fn resume_from(&mut self, slot: AccountSlot, opening: Balances) {
+    fn resume_from_opening_balances(&mut self, slot: AccountSlot, opening: Balances) {
         self.uncertain.remove(&slot);
         *self.balances_mut(slot) = opening;
     }
@@ -192,7 +194,10 @@ impl BalanceRecount {
     fn add_tail_and_compare(&mut self, book: &Book) -> Audit {
         for chunk in book.tail().chunks() {
             if !self.lost.is_empty() {
-                chunk.touches.iter().for_each(|touch| self.resume_from(touch.slot, touch.opening));
+                chunk
+                    .touches
+                    .iter()
+                    .for_each(|touch| self.resume_from_opening_balances(touch.slot, touch.opening));
             }
             for record in &chunk.records {
                 self.process_record(record, |id| book.accounts().any_slot_of(id));
@@ -213,8 +218,8 @@ impl BalanceRecount {
     }
 
     /// Processes the next part of a non-money record.
-    fn non_money(&mut self, record: &Transfer) {
-        let ReadStep::Whole(non_money) = self.non_money_records.take(record) else { return };
+    fn process_non_money_part(&mut self, record: &Transfer) {
+        let NonMoneyReadStep::Whole(non_money) = self.non_money_records.take(record) else { return };
         match non_money.applied() {
             Ok(Applied::Limit(change)) => {
                 self.limits.insert(change.account_id, change.limit);
@@ -233,7 +238,7 @@ impl BalanceRecount {
     /// Processes the next record.
     fn process_record(&mut self, record: &Transfer, slot_of: impl Fn(AccountId) -> Option<AccountSlot>) {
         if record.flags.contains(TransferFlags::NON_MONEY) {
-            self.non_money(record);
+            self.process_non_money_part(record);
             return;
         }
         if record.flags.contains(TransferFlags::BURNED) {
@@ -341,7 +346,7 @@ impl BalanceRecount {
                 self.record_error(message);
             }
             self.check_limits(book, slot, account);
-            self.add_to_ledger(account);
+            self.add_to_ledger_totals(account);
         }
         self.audit.accounts = u64::try_from(book.accounts().len()).unwrap_or(u64::MAX);
         self.audit.open_pendings = u64::try_from(book.pendings().owned_len()).unwrap_or(u64::MAX);
@@ -353,7 +358,7 @@ impl BalanceRecount {
                  unreadable records and were not verified; everything else was"
             ));
         }
-        self.check_ledgers();
+        self.check_ledgers_balance();
         std::mem::take(&mut self.audit)
     }
 
@@ -377,7 +382,7 @@ impl BalanceRecount {
         }
     }
 
-    fn add_to_ledger(&mut self, account: &Account) {
+    fn add_to_ledger_totals(&mut self, account: &Account) {
         self.audit.ledgers.entry(account.ledger.get()).or_default().add_account(account);
     }
 
@@ -396,7 +401,7 @@ impl BalanceRecount {
         }
     }
 
-    fn check_ledgers(&mut self) {
+    fn check_ledgers_balance(&mut self) {
         let ledgers = self.audit.ledgers.clone();
         for (ledger, totals) in ledgers {
             if totals.debits_posted != totals.credits_posted {
@@ -422,7 +427,7 @@ impl Shard {
     /// [`Shard::audit_loan_states`] does that.
     pub fn audit_sums(&self) -> Audit {
         let mut sealed = SealedAudit::new(self);
-        sealed.sum_until(&self.audit_position(0));
+        sealed.sum_and_verify_until(&self.audit_position(0));
         sealed.finish(self)
     }
 

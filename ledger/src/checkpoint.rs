@@ -65,14 +65,14 @@ pub fn write(
     journal: (&Journal, &Receiver<u32>),
     disk_space: &DiskSpace,
 ) -> Result<bool, CheckpointError> {
-    write_retaining(store, (checkpoint, &|_page| false), work, journal, disk_space)
+    write_keeping_unchanged_pages(store, (checkpoint, &|_page| false), work, journal, disk_space)
 }
 
 /// Like [`write()`], but keeps the existing pages outside the book that `is_unchanged` selects.
 ///
 /// # Errors
 /// See [`write()`].
-pub fn write_retaining(
+pub fn write_keeping_unchanged_pages(
     store: &mut PageStore,
     (checkpoint, is_unchanged): (&Checkpoint<'_>, &dyn Fn(PageId) -> bool),
     work: &Receiver<CheckpointWork>,

@@ -11,7 +11,7 @@ use fen_book::{
     OpeningStatus, Outcome, Receipt, Reply, SetLimitStatus, Timestamp, Transfer,
 };
 
-const WRONG_REPLY: &str = "the reply type matches the command";
+const REPLY_TYPE_INVARIANT: &str = "the reply type matches the command";
 
 /// A command for the log, or an immediate reply for a product that the log cannot encode.
 type PreparedCommand = Result<Body, Reply>;
@@ -22,7 +22,7 @@ fn prepare_unchanged(body: Body, _now: impl Fn() -> Timestamp) -> PreparedComman
 }
 
 fn prepare_loan_command(command: &LoanCommand, now: impl Fn() -> Timestamp) -> PreparedCommand {
-    match command.rejection() {
+    match command.unencodable_product_status() {
         Some(status) => Err(Reply::Loans(LoanReply::Product(Outcome { timestamp: now(), status }))),
         None => Ok(Body::Loans(command.encode())),
     }
@@ -51,7 +51,7 @@ macro_rules! commands {
                     Ok(body) => self.execute(body).await?,
                     Err(reply) => reply,
                 };
-                let Reply::$kind(payload) = reply else { unreachable!("{WRONG_REPLY}") };
+                let Reply::$kind(payload) = reply else { unreachable!("{REPLY_TYPE_INVARIANT}") };
                 Ok(payload)
             }
         )* }
@@ -68,7 +68,7 @@ macro_rules! commands {
                     Ok(body) => self.submit(body)?.wait()?,
                     Err(reply) => reply,
                 };
-                let Reply::$kind(payload) = reply else { unreachable!("{WRONG_REPLY}") };
+                let Reply::$kind(payload) = reply else { unreachable!("{REPLY_TYPE_INVARIANT}") };
                 Ok(payload)
             }
         )* }

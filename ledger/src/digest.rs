@@ -5,7 +5,7 @@
 //! excludes the clock and details of the storage layout.
 
 use crate::shard::{Shard, touched_ids};
-use fen_book::accounts::client_view;
+use fen_book::accounts::account_without_internal_fields;
 use fen_book::{AccountSlot, Book, Chunk};
 use fen_store::segment::{self, SegmentHash};
 use sha2::{Digest, Sha256};
@@ -18,7 +18,7 @@ pub(crate) fn compute_book_digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] 
     hasher.update(b"fen books 1");
     for number in 0..book.accounts().len() {
         let slot = AccountSlot::new(u32::try_from(number).unwrap_or(u32::MAX));
-        hasher.update(client_view(&book.accounts().read(slot)).as_bytes());
+        hasher.update(account_without_internal_fields(&book.accounts().read(slot)).as_bytes());
         let limit = book.accounts().limit(slot);
         if !limit.is_zero() {
             hasher.update(limit.as_bytes());
@@ -39,9 +39,9 @@ pub(crate) fn compute_book_digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] 
     book.loans().feed(&mut |bytes| hasher.update(bytes));
     book.deposits().feed(&mut |bytes| hasher.update(bytes));
     book.purposes().feed(&mut |bytes| hasher.update(bytes));
-    book.decisions().feed_under(book.behaviour(), &mut |bytes| hasher.update(bytes));
+    book.decisions().feed_for_behaviour_version(book.behaviour(), &mut |bytes| hasher.update(bytes));
     book.collections().register().feed(&mut |bytes| hasher.update(bytes));
-    book.receivables().feed_under(book.behaviour(), &mut |bytes| hasher.update(bytes));
+    book.receivables().feed_digest_with_behaviour(book.behaviour(), &mut |bytes| hasher.update(bytes));
     book.microfinance().feed(&mut |bytes| hasher.update(bytes));
     book.batches().feed(&mut |bytes| hasher.update(bytes));
     hasher.finalize().into()
@@ -50,12 +50,12 @@ pub(crate) fn compute_book_digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] 
 impl Shard {
     /// Returns the digest of the entire state. Equal states have equal digests, on every replica.
     pub fn digest(&self) -> [u8; 32] {
-        compute_book_digest(self.book(), &sealed_below(self))
+        compute_book_digest(self.book(), &segment_hashes_before_tail(self))
     }
 }
 
 /// Returns the hashes of the segments that the book no longer holds, in order.
-fn sealed_below(shard: &Shard) -> Vec<[u8; 32]> {
+fn segment_hashes_before_tail(shard: &Shard) -> Vec<[u8; 32]> {
     let tail_start = shard.book().tail().chunks().next().map_or(0, |chunk| chunk.number);
     let hashes = shard.journal().segment_hashes().into_iter();
     hashes.filter(|(number, _)| *number < tail_start).map(|(_, hash)| *hash.bytes()).collect()

@@ -33,7 +33,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// The maximum time that opening waits for existing secondary indexes.
-const INDEX_TIMEOUT: Duration = Duration::from_secs(1);
+const INDEX_OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The configuration of a durable ledger.
 #[derive(Clone, Debug)]
@@ -110,7 +110,7 @@ impl DurableBackend {
             last_index: LogIndex::new(shard.applied().get()),
             last_timestamp: shard.book().clock(),
             behaviour: shard.book().behaviour(),
-            may_have_takings: shard.book().microfinance().has_takings(),
+            may_have_takings: shard.book().microfinance().has_takings_loans(),
             current_caller: Some(shard.book().caller()).filter(|name| !name.is_empty()).map(Arc::from),
             disk_space: seal_disk_space.clone(),
             release: Arc::clone(&release),
@@ -176,7 +176,7 @@ impl DurableBackend {
             threads.push(spawn("fen-lookup", &stop, move || feeder.run(&indexable_queue, &opened))?);
             // Wait briefly so that immediate queries need not scan. A slow or broken index must not block
             // opening.
-            let _ready_or_later = ready.recv_timeout(INDEX_TIMEOUT);
+            let _ready_or_later = ready.recv_timeout(INDEX_OPEN_TIMEOUT);
         }
         let submissions = Some(submissions);
         Ok(Self {

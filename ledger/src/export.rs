@@ -110,7 +110,7 @@ const RECORDS_PER_PAGE: u64 = 1 << 19;
 
 /// A request for one page of an export.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct PageRequest {
+pub struct ExportPageRequest {
     /// The first record that the page may contain.
     pub from: RecordNumber,
     /// The exclusive upper bound returned by the first page. `None` means the current end of the journal.
@@ -139,7 +139,7 @@ pub struct ExportPage {
 pub fn page(
     history: &impl Past,
     request: &ExportRequest,
-    page_request: PageRequest,
+    page_request: ExportPageRequest,
 ) -> LedgerResult<ExportPage> {
     let period = request.period;
     let (start, size) =
@@ -260,7 +260,7 @@ impl<'a> Export<'a> {
                 let sealed = journal.records_from(numbers.start).ending_before(numbers.end.min(tail_start));
                 let sealed = sealed.map(|found| match found {
                     Ok(found) => Ok((found.number, found.record)),
-                    Err(error) => Err(corrupt_history(error)),
+                    Err(error) => Err(corruption_error(error)),
                 });
                 Box::new(sealed.chain(tail))
             }
@@ -286,7 +286,7 @@ impl<'a> Export<'a> {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "`map_err` passes the error by value")]
-fn corrupt_history(error: fen_store::journal::JournalError) -> LedgerError {
+fn corruption_error(error: fen_store::journal::JournalError) -> LedgerError {
     LedgerError::Damaged(error_message(&error))
 }
 
@@ -317,4 +317,4 @@ impl Iterator for Export<'_> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{ExportRequest as ExportAsked, PageRequest as PageAsked};
+pub use self::{ExportPageRequest as PageAsked, ExportRequest as ExportAsked};

@@ -16,7 +16,7 @@
 //! the position. A corrupt range is reported as a gap with the missing record numbers, and the feed continues
 //! after it.
 //!
-//! Limits: a page has at most [`CHANGES_MAX`] changes and scans at most [`SCANNED_MAX`]. Disbursements and
+//! Limits: a page has at most [`CHANGES_MAX`] changes and scans at most [`RECORDS_SCANNED_PER_PAGE_MAX`]. Disbursements and
 //! repayments appear as their transfers, which carry the event's id, loan, operation, date and amount. Terms
 //! that a loan has in addition to its product's are stored with the loan. Tested in `ledger/tests/history`.
 
@@ -24,7 +24,7 @@ use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::Past;
 use fen_book::loan::control::product_bits;
 use fen_book::loan::product::ProductId;
-use fen_book::non_money::{NON_MONEY_RECORDS_MAX, NonMoneyReader, NonMoneyRecord, ReadStep};
+use fen_book::non_money::{NON_MONEY_RECORDS_MAX, NonMoneyReadStep, NonMoneyReader, NonMoneyRecord};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountSlot, Book, RecordNumber, Timestamp, Transfer, TransferFlags,
 };
@@ -37,7 +37,7 @@ use std::sync::Arc;
 /// Maximum number of changes per page.
 pub const CHANGES_MAX: u32 = 8_189;
 /// Maximum number of records scanned per page, so that a very selective filter does not block the caller.
-pub const SCANNED_MAX: u64 = 1 << 20;
+pub const RECORDS_SCANNED_PER_PAGE_MAX: u64 = 1 << 20;
 
 /// A position in the feed. The default is the beginning.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -146,7 +146,7 @@ impl FeedRequest {
             && self.product.is_none_or(|product| is_control_account_of(product, account.id))
     }
 
-    fn matches(&self, record: &Transfer) -> bool {
+    fn matches_record(&self, record: &Transfer) -> bool {
         self.ledger.is_none_or(|ledger| ledger == record.ledger.get())
             && self.code.is_none_or(|code| code == record.code.get())
             && self.product.is_none_or(|product| {
@@ -198,7 +198,7 @@ fn to_u64(index: usize) -> u64 {
 }
 
 /// Returns the number of the record just before a position.
-fn last_before(position: &FeedPosition) -> Option<RecordNumber> {
+fn record_number_before(position: &FeedPosition) -> Option<RecordNumber> {
     position.records.checked_sub(1).map(RecordNumber::new)
 }
 
@@ -215,7 +215,9 @@ fn read_tail_page(book: &Book, from: &FeedPosition) -> TailPage {
             user_data_32: account.user_data_32,
             ledger: account.ledger,
             code: account.code,
-            flags: fen_book::accounts::client_view(account).flags.without(AccountFlags::CLOSED),
+            flags: fen_book::accounts::account_without_internal_fields(account)
+                .flags
+                .without(AccountFlags::CLOSED),
             timestamp: account.timestamp,
             ..Account::default()
         }
@@ -232,7 +234,9 @@ fn read_tail_page(book: &Book, from: &FeedPosition) -> TailPage {
     TailPage {
         accounts: slots.map(opened).collect(),
         tail_start,
-        last_booked: last_before(from).and_then(|last| book.tail_record(last)).map(|record| record.timestamp),
+        last_booked: record_number_before(from)
+            .and_then(|last| book.tail_record(last))
+            .map(|record| record.timestamp),
         last_opened: from
             .accounts
             .checked_sub(1)
@@ -261,11 +265,11 @@ impl PageBuilder {
     fn is_full(&self) -> bool {
         let limit = if self.request.limit == 0 { CHANGES_MAX } else { self.request.limit.min(CHANGES_MAX) };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        self.output.changes.len() >= limit || self.scanned >= SCANNED_MAX
+        self.output.changes.len() >= limit || self.scanned >= RECORDS_SCANNED_PER_PAGE_MAX
     }
 
     /// Adds the accounts opened before a timestamp. Returns `false` if the page fills up first.
-    fn push_accounts(&mut self, before: Timestamp) -> bool {
+    fn push_accounts_opened_before(&mut self, before: Timestamp) -> bool {
         loop {
             match self.accounts.as_slice().first() {
                 Some(account) if account.timestamp < before => {
@@ -294,13 +298,13 @@ impl PageBuilder {
             return self.push_non_money(number, &record);
         }
         self.abandon_non_money();
-        if !self.push_accounts(record.timestamp) || self.is_full() {
+        if !self.push_accounts_opened_before(record.timestamp) || self.is_full() {
             return false;
         }
         let next = &mut self.output.next;
         (next.records, next.timestamp) = (number + 1, record.timestamp);
         self.scanned += 1;
-        if self.request.matches(&record) {
+        if self.request.matches_record(&record) {
             self.output.changes.push((*next, record_to_change(record)));
         }
         true
@@ -314,7 +318,7 @@ impl PageBuilder {
             // The record has the preceding transfer's timestamp. The command's own timestamp determines which
             // accounts were open.
             let after_command = Timestamp::new(record.user_data_64.saturating_add(1));
-            if !self.push_accounts(after_command) || self.is_full() {
+            if !self.push_accounts_opened_before(after_command) || self.is_full() {
                 return false;
             }
             self.non_money_from = self.output.next;
@@ -323,11 +327,11 @@ impl PageBuilder {
         (next.records, next.timestamp) = (number + 1, record.timestamp);
         self.scanned += 1;
         match self.non_money_records.take(record) {
-            ReadStep::Whole(non_money) if self.request.matches_non_money(&non_money) => {
+            NonMoneyReadStep::Whole(non_money) if self.request.matches_non_money(&non_money) => {
                 self.output.changes.push((self.output.next, Change::Applied(non_money)));
             }
-            ReadStep::Part | ReadStep::Whole(_) => {}
-            ReadStep::Stray => self.record_orphan_gap(number..number + 1),
+            NonMoneyReadStep::Part | NonMoneyReadStep::Whole(_) => {}
+            NonMoneyReadStep::Stray => self.record_orphan_gap(number..number + 1),
         }
         true
     }
@@ -354,14 +358,14 @@ impl PageBuilder {
     }
 
     /// Adds sealed records up to the start of the tail. Returns `false` if the page fills up first.
-    fn push_sealed(&mut self, journal: &Journal, below: u64) -> bool {
+    fn push_sealed_records(&mut self, journal: &Journal, below: u64) -> bool {
         let mut expected = self.output.next.records;
         let mut reason: Option<Arc<str>> = None;
         for found in journal.records_from(RecordNumber::new(expected)) {
             match found {
                 Ok(found) if found.number.get() >= below => break,
                 Ok(found) => {
-                    self.record_gap(expected..found.number.get(), reason.take());
+                    self.report_missing_records(expected..found.number.get(), reason.take());
                     if !self.push_record(found.number.get(), found.record) {
                         return false;
                     }
@@ -371,14 +375,14 @@ impl PageBuilder {
             }
         }
         if expected < below {
-            self.record_gap(expected..below, reason);
+            self.report_missing_records(expected..below, reason);
             // The last record's timestamp is unknown.
             (self.output.next.records, self.output.next.timestamp) = (below, self.last_opened);
         }
         true
     }
 
-    fn record_gap(&mut self, missing: Range<u64>, reason: Option<Arc<str>>) {
+    fn report_missing_records(&mut self, missing: Range<u64>, reason: Option<Arc<str>>) {
         if let Some(reason) = reason.filter(|_| !missing.is_empty()) {
             self.abandon_non_money();
             let records = RecordNumber::new(missing.start)..RecordNumber::new(missing.end);
@@ -397,7 +401,7 @@ fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest)
         return foreign_position("it is beyond the end of this ledger's history");
     }
     if !from.timestamp.is_zero() && tail_page.last_opened != Some(from.timestamp) {
-        let last = last_before(&from);
+        let last = record_number_before(&from);
         let sealed = || journal?.read_record(last?).ok().map(|record| record.timestamp);
         let is_mismatch = match tail_page.last_booked.or_else(sealed) {
             Some(timestamp) => timestamp != from.timestamp,
@@ -420,7 +424,7 @@ fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest)
         non_money_from: from,
     };
     let reached = match journal.filter(|_| from.records < tail_page.tail_start) {
-        Some(journal) => page.push_sealed(journal, tail_page.tail_start),
+        Some(journal) => page.push_sealed_records(journal, tail_page.tail_start),
         None => true,
     };
     let begin = page.output.next.records;
@@ -430,8 +434,9 @@ fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest)
         // The tail excerpt ended inside the record, so the next page starts with it.
         page.output.next = page.non_money_from;
     }
-    let is_complete =
-        is_complete && page.output.next.records == records && page.push_accounts(Timestamp::MAX);
+    let is_complete = is_complete
+        && page.output.next.records == records
+        && page.push_accounts_opened_before(Timestamp::MAX);
     let mut page = page.output;
     page.is_end = is_complete && page.next.accounts == accounts;
     Ok(page)
@@ -453,4 +458,4 @@ pub fn page(past: &impl Past, request: &FeedRequest) -> LedgerResult<FeedPage> {
 pub use self::FeedRequest as FeedAsked;
 
 #[doc(hidden)]
-pub use self::SCANNED_MAX as LOOKED_AT_MAX;
+pub use self::RECORDS_SCANNED_PER_PAGE_MAX as LOOKED_AT_MAX;

@@ -9,9 +9,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The format version that this release writes, and the only one that it reads. Replaying an older format's
 /// log would now produce a different journal, because the journal records more than it used to.
-pub const VERSION: u32 = 2;
+pub const LEDGER_FORMAT_VERSION: u32 = 2;
 const FORMAT_FILE_NAME: &str = "FORMAT";
-const SIZE_MAX: u64 = 4096;
+const FORMAT_FILE_BYTES_MAX: u64 = 4096;
 
 /// The parsed contents of the file.
 pub(crate) struct FormatFile {
@@ -28,7 +28,7 @@ pub(crate) fn check_or_create(disk: &Arc<dyn Disk>) -> LedgerResult<FormatFile> 
     match disk.open(Path::new(FORMAT_FILE_NAME)) {
         Ok(file) => {
             let size = file.size().map_err(|error| open_error(&error))?;
-            let mut text = vec![0; usize::try_from(size.min(SIZE_MAX)).unwrap_or_default()];
+            let mut text = vec![0; usize::try_from(size.min(FORMAT_FILE_BYTES_MAX)).unwrap_or_default()];
             file.read_at(&mut text, 0).map_err(|error| open_error(&error))?;
             parse(&String::from_utf8_lossy(&text))
         }
@@ -45,18 +45,18 @@ fn parse(text: &str) -> LedgerResult<FormatFile> {
         return Err(open_error(&"its FORMAT file was not written by Fen: is this the right directory?"));
     };
     match version.trim().parse::<u32>() {
-        Ok(VERSION) => {}
-        Ok(version) if version < VERSION => {
+        Ok(LEDGER_FORMAT_VERSION) => {}
+        Ok(version) if version < LEDGER_FORMAT_VERSION => {
             let text = format!(
                 "it has format {version} from an older release, but this release reads format \
-                 {VERSION}: export it with the release that wrote it (fen export), and import the \
+                 {LEDGER_FORMAT_VERSION}: export it with the release that wrote it (fen export), and import the \
                  result"
             );
             return Err(open_error(&text));
         }
         Ok(version) => {
             let text = format!(
-                "it has format {version}, but this release supports up to {VERSION}: use a newer release"
+                "it has format {version}, but this release supports up to {LEDGER_FORMAT_VERSION}: use a newer release"
             );
             return Err(open_error(&text));
         }
@@ -70,7 +70,7 @@ fn parse(text: &str) -> LedgerResult<FormatFile> {
 fn create(disk: &Arc<dyn Disk>) -> LedgerResult<FormatFile> {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let identity = u64::try_from(since_epoch.as_nanos() & u128::from(u64::MAX)).unwrap_or(1).max(1);
-    let text = format!("fen ledger, format {VERSION}\nidentity {identity:016x}\n");
+    let text = format!("fen ledger, format {LEDGER_FORMAT_VERSION}\nidentity {identity:016x}\n");
     let write = || -> std::io::Result<()> {
         let temp_path = Path::new("FORMAT.new");
         match disk.remove(temp_path) {

@@ -154,9 +154,9 @@ pub use fen_book::{
     LedgerCode, LimitChange, OpenPending, OpeningStatus, Outcome, Position, QueryFilter, Receipt, Reply,
     SetLimitStatus, TIMESTAMP_MAX, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
-pub use format::VERSION as DATA_FORMAT;
+pub use format::LEDGER_FORMAT_VERSION as DATA_FORMAT;
 pub use loan_postings::{bank_account, control_role, loan_posting};
-pub use outcomes::{AllCreated, Rejected};
+pub use outcomes::{AllCreated, RejectedEvents};
 pub use recovery::{MalformedEntry, Recovery};
 pub use search::{AccountSearch, FoundTransfers, TransferSearch};
 #[doc(inline)]
@@ -171,7 +171,7 @@ pub use turnover::{Split, Turnover, TurnoverQuery, Turnovers};
 pub use self::{
     audit::{AUDIT_BATCH_LOANS, AUDIT_BATCH_LOANS as LIVES, AuditPosition, SealedAudit},
     deposit_postings::{deposit_posting, deposit_role, receivable_posting},
-    recovery::CHECKPOINT as CHECKPOINT_FOLDER,
+    recovery::CHECKPOINT_DIRECTORY as CHECKPOINT_FOLDER,
 };
 
 enum Backend {
@@ -186,7 +186,7 @@ pub struct Ledger {
 }
 
 /// The subdirectory for secondary indexes.
-const LOOKUP_DIR: &str = "lookup";
+const SECONDARY_INDEX_DIRECTORY: &str = "lookup";
 
 fn lock_memory_backend(memory: &Mutex<MemoryBackend>) -> MutexGuard<'_, MemoryBackend> {
     memory.lock().unwrap_or_else(PoisonError::into_inner)
@@ -233,7 +233,9 @@ impl Ledger {
         let disk = RealDisk::open(directory.as_ref())
             .map_err(|error| LedgerError::Open(error::error_message(&error)))?;
         let disk: Arc<dyn Disk> = Arc::new(disk);
-        let lookup = options.secondary_indexes.then(|| Lookup::new(&directory.as_ref().join(LOOKUP_DIR)));
+        let lookup = options
+            .secondary_indexes
+            .then(|| Lookup::new(&directory.as_ref().join(SECONDARY_INDEX_DIRECTORY)));
         let durable = DurableBackend::open(&disk, Arc::new(SystemClock), options, lookup)?;
         Ok(Self::with_backend(Backend::Durable(Box::new(durable))))
     }
@@ -260,11 +262,11 @@ impl Ledger {
     /// [`LedgerError::TooManyEvents`], [`LedgerError::TooLarge`], [`LedgerError::Unreadable`]: nothing was applied, and the ledger keeps running.
     /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn submit(&self, body: Body) -> LedgerResult<Ticket> {
-        self.submit_for(None, body)
+        self.submit_as_actor(None, body)
     }
 
     /// Like [`Ledger::submit`], on behalf of `actor`.
-    fn submit_for(&self, actor: Option<&Arc<str>>, body: Body) -> LedgerResult<Ticket> {
+    fn submit_as_actor(&self, actor: Option<&Arc<str>>, body: Body) -> LedgerResult<Ticket> {
         body.check()?;
         match &self.backend {
             Backend::Durable(durable) => {
@@ -287,11 +289,17 @@ impl Ledger {
     /// # Errors
     /// Same as [`Ledger::submit`].
     pub fn try_submit(&self, body: Body) -> LedgerResult<Result<Ticket, Body>> {
-        self.try_submit_for(None, body)
+        self.try_submit_as_actor(None, body)
     }
 
-    fn try_submit_for(&self, actor: Option<&Arc<str>>, body: Body) -> LedgerResult<Result<Ticket, Body>> {
-        let Backend::Durable(durable) = &self.backend else { return self.submit_for(actor, body).map(Ok) };
+    fn try_submit_as_actor(
+        &self,
+        actor: Option<&Arc<str>>,
+        body: Body,
+    ) -> LedgerResult<Result<Ticket, Body>> {
+        let Backend::Durable(durable) = &self.backend else {
+            return self.submit_as_actor(actor, body).map(Ok);
+        };
         body.check()?;
         let submitted = durable.try_submit(body, actor.cloned())?;
         Ok(submitted.map(|receiver| Ticket { receiver, stop: durable.stop().clone() }))
@@ -359,7 +367,11 @@ impl Ledger {
     /// # Errors
     /// Returns [`LedgerError::Damaged`] if a segment is corrupt or missing. That segment and all later ones
     /// stay in place.
-    pub fn archive_before(&self, before: Timestamp, mut on_archived: impl FnMut(u32)) -> LedgerResult<u32> {
+    pub fn archive_sealed_segments_before(
+        &self,
+        before: Timestamp,
+        mut on_archived: impl FnMut(u32),
+    ) -> LedgerResult<u32> {
         let Backend::Durable(durable) = &self.backend else { return Ok(0) };
         let mut count = 0;
         for number in 0..durable.journal().sealed_chunk_count() {
@@ -381,7 +393,7 @@ impl Ledger {
 #[doc(hidden)]
 pub use self::{
     AuditPosition as AuditPlace, FeedRequest as FeedAsked, LedgerError as Fault, LedgerResult as Answer,
-    MalformedEntry as UnreadableEntry, Rejected as Refused, SkippedCommand as PassedOver,
+    MalformedEntry as UnreadableEntry, RejectedEvents as Refused, SkippedCommand as PassedOver,
     StatementQuery as StatementAsked, TIMESTAMP_MAX as STAMP_MAX, Timestamp as Stamp,
     TurnoverQuery as TurnoverAsked, skipped as passed_over,
 };

@@ -22,7 +22,7 @@ const COMMIT_BYTES_MAX: usize = 6 << 20;
 
 /// The idle time after which a trailing write marks the last write as complete. The delay keeps this from
 /// happening between a busy client's commands, where it would add latency.
-const IDLE_DELAY: Duration = Duration::from_millis(20);
+const TRAILING_WRITE_DELAY: Duration = Duration::from_millis(20);
 
 /// A command submitted to the log.
 pub(crate) struct Submission {
@@ -70,7 +70,7 @@ impl LogThread {
             if let Err(error) =
                 self.stage_queued_commands(first, submissions, &mut staged).and_then(|()| self.commit())
             {
-                reject_all(staged, submissions, &error);
+                fail_all_submissions(staged, submissions, &error);
                 return;
             }
             if self.durable.send(staged).is_err() {
@@ -79,7 +79,11 @@ impl LogThread {
             let release = self.release.load(Ordering::Acquire);
             if release > released {
                 if let Err(error) = self.wal.release_segments(SegmentNumber::new(release)) {
-                    reject_all(Vec::new(), submissions, &LedgerError::Stopped(error_message(&error)));
+                    fail_all_submissions(
+                        Vec::new(),
+                        submissions,
+                        &LedgerError::Stopped(error_message(&error)),
+                    );
                     return;
                 }
                 released = release;
@@ -90,7 +94,7 @@ impl LogThread {
     /// Returns the next command, or `None` when the channel closes. Settles the log once it is idle. An error
     /// from settling also fails the next commit, so it is reported there.
     fn next(&mut self, submissions: &Receiver<Submission>) -> Option<Submission> {
-        match submissions.recv_timeout(IDLE_DELAY) {
+        match submissions.recv_timeout(TRAILING_WRITE_DELAY) {
             Ok(submission) => Some(submission),
             Err(RecvTimeoutError::Timeout) => {
                 let _poisoned = self.wal.commit_and_settle();
@@ -138,12 +142,14 @@ impl LogThread {
         if matches!(submission.body, Body::Pulse) {
             return self.append(submission, staged);
         }
-        if self.behaviour < Behaviour::NEWEST && self.stage_prefix(Body::Behave(Behaviour::NEWEST), staged)? {
+        if self.behaviour < Behaviour::NEWEST
+            && self.stage_preceding_entry(Body::Behave(Behaviour::NEWEST), staged)?
+        {
             self.behaviour = Behaviour::NEWEST;
         }
         if self.current_caller != submission.actor {
             let name = submission.actor.as_deref().unwrap_or_default().to_owned();
-            if !self.stage_prefix(Body::Caller(name), staged)? {
+            if !self.stage_preceding_entry(Body::Caller(name), staged)? {
                 send_reply(
                     submission.reply,
                     Err(LedgerError::DiskFull(Arc::from("cannot write the caller's name to the log"))),
@@ -156,7 +162,11 @@ impl LogThread {
     }
 
     /// Stages an entry that must precede a command. Returns whether there was disk space for it.
-    fn stage_prefix(&mut self, body: Body, staged: &mut Vec<LoggedSubmission>) -> LedgerResult<bool> {
+    fn stage_preceding_entry(
+        &mut self,
+        body: Body,
+        staged: &mut Vec<LoggedSubmission>,
+    ) -> LedgerResult<bool> {
         let (reply, _unused_receiver) = oneshot::channel();
         let before = staged.len();
         self.append(Submission { body, actor: None, reply }, staged)?;
@@ -221,7 +231,11 @@ pub(crate) fn send_reply(reply: oneshot::Sender<LedgerResult<Reply>>, result: Le
 }
 
 /// After a disk failure, returns the error to all waiting and future callers until the ledger is dropped.
-fn reject_all(staged: Vec<LoggedSubmission>, submissions: &Receiver<Submission>, error: &LedgerError) {
+fn fail_all_submissions(
+    staged: Vec<LoggedSubmission>,
+    submissions: &Receiver<Submission>,
+    error: &LedgerError,
+) {
     for logged in staged {
         send_reply(logged.submission.reply, Err(error.clone()));
     }

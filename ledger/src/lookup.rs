@@ -217,7 +217,7 @@ pub(crate) fn sealed_transfers<'a>(
     };
     let covered = positions.as_ref().map_or(0, KeyPositions::covered);
     query.stages.extend(positions.map(|positions| ReferenceQueryStage::Index(positions, VecDeque::new())));
-    let rest = query.scan_stage(covered..below.get());
+    let rest = query.build_scan_stage(covered..below.get());
     if filter.reversed {
         query.stages.push_front(rest);
     } else {
@@ -227,7 +227,7 @@ pub(crate) fn sealed_transfers<'a>(
 }
 
 impl<'a> SealedTransfers<'a> {
-    fn scan_stage(&self, positions: Range<u64>) -> ReferenceQueryStage<'a> {
+    fn build_scan_stage(&self, positions: Range<u64>) -> ReferenceQueryStage<'a> {
         let start = RecordNumber::new(positions.start).max(self.numbers.start);
         let end = RecordNumber::new(positions.end).min(self.numbers.end);
         let filter = QueryFilter { limit: u32::MAX, ..self.filter };
@@ -251,7 +251,7 @@ enum QueryStepResult {
 }
 
 impl SealedTransfers<'_> {
-    fn step(&mut self) -> QueryStepResult {
+    fn advance_current_stage(&mut self) -> QueryStepResult {
         match self.stages.front_mut() {
             Some(ReferenceQueryStage::Scan(scan)) => {
                 scan.next().map_or(QueryStepResult::End, QueryStepResult::Found)
@@ -285,7 +285,7 @@ impl SealedTransfers<'_> {
         match positions.next() {
             Some(Ok(more)) => buffered.extend(more),
             Some(Err(_will_be_rebuilt)) => {
-                let rest = self.scan_stage(unread_range);
+                let rest = self.build_scan_stage(unread_range);
                 self.stages.pop_front();
                 self.stages.push_front(rest);
             }
@@ -300,7 +300,7 @@ impl Iterator for SealedTransfers<'_> {
 
     fn next(&mut self) -> Option<Self::Item> {
         while self.remaining > 0 && !self.stages.is_empty() {
-            match self.step() {
+            match self.advance_current_stage() {
                 QueryStepResult::Found(found) => {
                     self.remaining -= u32::from(found.is_ok());
                     return Some(found);
@@ -331,8 +331,9 @@ pub fn accounts_of(past: &impl Past, customer: u64) -> LedgerResult<Vec<Account>
         let covered = u32::try_from(covered).unwrap_or(u32::MAX);
         let indexed = positions.into_iter().map(|position| u32::try_from(position).unwrap_or(u32::MAX));
         let all = account_count(book);
-        let account =
-            |slot: u32| fen_book::accounts::client_view(&book.accounts().read(AccountSlot::new(slot)));
+        let account = |slot: u32| {
+            fen_book::accounts::account_without_internal_fields(&book.accounts().read(AccountSlot::new(slot)))
+        };
         let belongs_to_customer = |account: &Account| {
             customer_of(account.id) == Some(customer) && book.accounts().serves(account.id)
         };

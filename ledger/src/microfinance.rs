@@ -8,7 +8,8 @@ use crate::{AccountId, BusinessDate, Ledger, LedgerResult};
 use fen_book::Outcome;
 
 pub use fen_book::microfinance::view::{
-    AccountSecurityView, CollateralView, GuaranteeView, PledgeView, SecurityView, TakingsSummary, TakingsView,
+    AccountSecurityView, CollateralView, GuaranteeView, LoanSecurityView, PledgeView, TakingsLoanSummary,
+    TakingsLoanView,
 };
 pub use fen_book::microfinance::{
     CollateralKind, MicrofinanceAction, MicrofinanceStatus, ProvisionCoverPolicy, TakingsTerms,
@@ -34,7 +35,7 @@ impl Ledger {
     ///
     /// # Errors
     /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
-    pub fn lookup_takings_loan(&self, id: u128) -> LedgerResult<Option<TakingsView>> {
+    pub fn lookup_takings_loan(&self, id: u128) -> LedgerResult<Option<TakingsLoanView>> {
         self.look(move |book| book.takings_loan(id))
     }
 
@@ -42,7 +43,7 @@ impl Ledger {
     ///
     /// # Errors
     /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
-    pub fn lookup_loan_security(&self, id: u128) -> LedgerResult<Option<SecurityView>> {
+    pub fn lookup_loan_security(&self, id: u128) -> LedgerResult<Option<LoanSecurityView>> {
         self.look(move |book| book.loan_security(id))
     }
 

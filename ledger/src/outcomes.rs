@@ -8,7 +8,7 @@ use fen_book::{CreateAccountStatus, CreateTransferStatus, Outcome};
 /// The rejected events of a command. All other events were applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{} of {events} events were rejected; the first is event {}, {}", .refused.len(), .refused[0].0, .refused[0].1)]
-pub struct Rejected {
+pub struct RejectedEvents {
     /// Number of events in the command.
     pub events: usize,
     /// The index and status name of each rejected event. Never empty.
@@ -47,14 +47,18 @@ pub trait AllCreated: Sized {
     /// ```
     ///
     /// # Errors
-    /// Returns [`Rejected`] with each event that did not succeed.
-    fn all_created(self) -> Result<Self, Rejected>;
+    /// Returns [`RejectedEvents`] with each event that did not succeed.
+    fn all_created(self) -> Result<Self, RejectedEvents>;
 }
 
 impl<S: Status> AllCreated for Vec<Outcome<S>> {
-    fn all_created(self) -> Result<Self, Rejected> {
+    fn all_created(self) -> Result<Self, RejectedEvents> {
         let names = self.iter().map(|outcome| outcome.status.status_name()).enumerate();
         let rejected: Vec<_> = names.filter(|(_, name)| !["created", "exists"].contains(name)).collect();
-        if rejected.is_empty() { Ok(self) } else { Err(Rejected { events: self.len(), refused: rejected }) }
+        if rejected.is_empty() {
+            Ok(self)
+        } else {
+            Err(RejectedEvents { events: self.len(), refused: rejected })
+        }
     }
 }

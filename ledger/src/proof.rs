@@ -30,9 +30,9 @@ use std::sync::Arc;
 use zerocopy::IntoBytes as _;
 
 /// The tree level at which a segment is a single hash.
-const CHUNK_LEVEL: u32 = CHUNK_RECORDS.ilog2();
+const CHUNK_TREE_LEVEL: u32 = CHUNK_RECORDS.ilog2();
 /// The number of segment trees cached while proofs are built. Each takes 4 MiB.
-const TREES_MAX: usize = 2;
+const CACHED_TREES_MAX: usize = 2;
 
 /// The data that a head includes in addition to the tree.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -176,7 +176,7 @@ impl TailRecords {
     }
 
     fn record(&self, number: u64) -> Option<Transfer> {
-        let chunk = u32::try_from(number >> CHUNK_LEVEL).ok()?;
+        let chunk = u32::try_from(number >> CHUNK_TREE_LEVEL).ok()?;
         let offset = usize::try_from(number - first_record_of(chunk)).ok()?;
         self.chunk_records(chunk)?.get(offset).copied()
     }
@@ -205,7 +205,7 @@ fn to_u64(count: usize) -> u64 {
 }
 
 fn first_record_of(chunk: u32) -> u64 {
-    u64::from(chunk) << CHUNK_LEVEL
+    u64::from(chunk) << CHUNK_TREE_LEVEL
 }
 
 /// Returns the id of the command stored in a non-money record.
@@ -413,7 +413,7 @@ impl<'a> RecordTree<'a> {
                 (None, Some(journal)) => journal.record_tree(number).map_err(corruption_error)?,
                 (None, None) => unreachable!("an in-memory ledger retains all of its chunks"),
             };
-            if self.trees.len() == TREES_MAX {
+            if self.trees.len() == CACHED_TREES_MAX {
                 self.trees.pop_first();
             }
             self.trees.insert(number, tree);
@@ -431,19 +431,19 @@ impl Subtrees for RecordTree<'_> {
     type Fault = LedgerError;
 
     fn whole(&mut self, level: u32, index: u64) -> LedgerResult<TreeHash> {
-        if level > CHUNK_LEVEL {
+        if level > CHUNK_TREE_LEVEL {
             let left = self.whole(level - 1, 2 * index)?;
             return Ok(TreeHash::node(&left, &self.whole(level - 1, 2 * index + 1)?));
         }
         let chunk_of = |index: u64| u32::try_from(index).expect("a journal has fewer than 2^32 chunks");
-        let levels_below_chunk = CHUNK_LEVEL - level;
+        let levels_below_chunk = CHUNK_TREE_LEVEL - level;
         let (chunk, offset) =
             (chunk_of(index >> levels_below_chunk), index & ((1 << levels_below_chunk) - 1));
         if chunk == self.tail.open_number {
             let first = usize::try_from(offset << level).unwrap_or(usize::MAX);
             return Ok(PerfectTree::new(self.open_leaves[first..first + (1 << level)].to_vec()).root());
         }
-        if level == CHUNK_LEVEL {
+        if level == CHUNK_TREE_LEVEL {
             return self.chunk_root(chunk);
         }
         Ok(self

@@ -16,7 +16,7 @@ use fen_book::{
 use fen_lookup::IndexKind;
 
 /// Replaces empty caller names with the name for the process that embeds the ledger.
-fn default_to_local(names: Vec<Option<String>>) -> Vec<Option<String>> {
+fn name_empty_callers_local(names: Vec<Option<String>>) -> Vec<Option<String>> {
     let local = |name: String| if name.is_empty() { LOCAL.to_owned() } else { name };
     names.into_iter().map(|name| name.map(local)).collect()
 }
@@ -227,12 +227,12 @@ impl Ledger {
         self.look(move |book| statement::period_timestamp_range(&period, book).0)
     }
 
-    /// Returns the callers that requested the given transfers. See [`actor::requested_by`].
+    /// Returns the callers that requested the given transfers. See [`actor::find_transfer_callers`].
     ///
     /// # Errors
     /// Same as the linked function.
-    pub fn requested_by(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
-        Ok(default_to_local(actor::requested_by(self, ids)?))
+    pub fn transfer_caller_names(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
+        Ok(name_empty_callers_local(actor::find_transfer_callers(self, ids)?))
     }
 
     /// Returns the callers that opened the given accounts. See [`actor::opened_by`].
@@ -240,6 +240,6 @@ impl Ledger {
     /// # Errors
     /// Same as the linked function.
     pub fn opened_by(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<String>>> {
-        Ok(default_to_local(actor::opened_by(self, ids)?))
+        Ok(name_empty_callers_local(actor::opened_by(self, ids)?))
     }
 }

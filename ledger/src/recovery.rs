@@ -12,7 +12,7 @@
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::format::{FormatFile, check_or_create};
 use crate::shard::{CheckpointHeader, Shard, touched_ids};
-use crate::skipped::{SkippedCommand, SkippedList, failure_error};
+use crate::skipped::{SkippedCommand, SkippedList, skipped_command_error};
 use crate::stop::panic_message;
 use fen_book::{Chunk, Command, Reply};
 use fen_store::checkpoint::{CheckpointError, PageStore};
@@ -26,7 +26,7 @@ use std::sync::Arc;
 use zerocopy::FromBytes;
 
 /// The subdirectory of a data directory that holds the checkpoints.
-pub const CHECKPOINT: &str = "checkpoint";
+pub const CHECKPOINT_DIRECTORY: &str = "checkpoint";
 /// The subdirectory that holds the log.
 const LOG_DIRECTORY: &str = "log";
 
@@ -104,19 +104,19 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<RecoveredLedger> {
     let mut suspect = None;
     loop {
         let RestoredCheckpoint { store, shard, newest_was_corrupt } = restore(disk, &recoverer.journal)?;
-        let mut replay = LogReplay::of(shard, &recoverer.skipped, suspect);
+        let mut replay = LogReplay::from_checkpoint(shard, &recoverer.skipped, suspect);
         let from = SegmentNumber::new(checkpoint_header(&store).replay_from);
         let opened = catch_unwind(AssertUnwindSafe(|| {
             let mut visit = |_, found: RecoveredFrame<'_>| -> Result<(), VisitError> {
                 replay.replay_frame(&found)?;
-                Ok(seal_now(&mut replay.shard)?)
+                Ok(seal_full_chunks(&mut replay.shard)?)
             };
             Wal::open(Arc::clone(disk), Path::new(LOG_DIRECTORY), &recoverer.wal_options(), from, &mut visit)
         }));
         let (wal, found) = match opened {
             Ok(opened) => opened.map_err(|error| open_error(&error))?,
             Err(panic) => {
-                suspect = recoverer.handle_failure(replay, &*panic)?;
+                suspect = recoverer.handle_replay_panic(replay, &*panic)?;
                 continue;
             }
         };
@@ -147,7 +147,7 @@ impl Recoverer {
                     "the newest checkpoint is corrupt: reopen the ledger",
                 )));
             }
-            let mut replay = LogReplay::of(shard, &self.skipped, suspect);
+            let mut replay = LogReplay::from_checkpoint(shard, &self.skipped, suspect);
             let mut unsealed = Vec::new();
             let from = SegmentNumber::new(checkpoint_header(&store).replay_from);
             let read = catch_unwind(AssertUnwindSafe(|| {
@@ -168,14 +168,18 @@ impl Recoverer {
                     })?;
                     return Ok(RebuiltShard { shard, reply, replayed_bytes, unsealed });
                 }
-                Err(panic) => suspect = self.handle_failure(replay, &*panic)?,
+                Err(panic) => suspect = self.handle_replay_panic(replay, &*panic)?,
             }
         }
     }
 
     /// Handles a failed replay. The failing entry becomes the next suspect or, if it already was the suspect,
     /// is listed for skipping.
-    fn handle_failure(&self, replay: LogReplay<'_>, panic: &(dyn Any + Send)) -> LedgerResult<Option<u64>> {
+    fn handle_replay_panic(
+        &self,
+        replay: LogReplay<'_>,
+        panic: &(dyn Any + Send),
+    ) -> LedgerResult<Option<u64>> {
         let reason = panic_message(panic);
         if !replay.is_applying {
             return Err(LedgerError::Open(Arc::from(format!("a ledger invariant was violated: {reason}"))));
@@ -218,7 +222,7 @@ struct LogReplay<'a> {
 }
 
 impl<'a> LogReplay<'a> {
-    fn of(shard: Shard, skipped: &'a SkippedList, suspect: Option<u64>) -> Self {
+    fn from_checkpoint(shard: Shard, skipped: &'a SkippedList, suspect: Option<u64>) -> Self {
         let checkpoint_index = shard.applied().get();
         let (suspect_entry, is_applying, replayed_entries, replayed_bytes, malformed, reply) =
             Default::default();
@@ -268,7 +272,7 @@ impl<'a> LogReplay<'a> {
         if let Some(skipped_entry) = listed.iter().find(|listed| listed.quarantined.is_none()) {
             let no_op = Command::Unreadable { kind: entry.kind, body: entry.body };
             self.shard.apply(entry.index, &no_op, entry.timestamp)?;
-            return Ok(Err(failure_error(skipped_entry)));
+            return Ok(Err(skipped_command_error(skipped_entry)));
         }
         for (task, _) in listed.iter().filter_map(|listed| listed.quarantined) {
             self.shard.quarantine_day_end_task(task);
@@ -287,7 +291,7 @@ struct RestoredCheckpoint {
 /// Restores the shard from the newest checkpoint or, if that is corrupt, from the previous one, whose log is
 /// also retained.
 fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<RestoredCheckpoint> {
-    let path = Path::new(CHECKPOINT);
+    let path = Path::new(CHECKPOINT_DIRECTORY);
     let newest = PageStore::open(Arc::clone(disk), path);
     let restored = match &newest {
         Ok(store) => Shard::restore(store, Arc::clone(journal)),
@@ -295,7 +299,7 @@ fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restore
     };
     let (error, is_corruption) = match (restored, newest) {
         (Ok(shard), Ok(store)) => return Ok(RestoredCheckpoint { store, shard, newest_was_corrupt: false }),
-        (Err(error), newest) => (error, is_corruption(newest)),
+        (Err(error), newest) => (error, is_checkpoint_corrupt(newest)),
         (Ok(_), Err(_)) => unreachable!("a checkpoint that failed to open cannot have been restored"),
     };
     let generations = PageStore::list_generations(disk.as_ref(), path).unwrap_or_default();
@@ -314,7 +318,7 @@ fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restore
 
 /// Returns whether a checkpoint failed to restore because it is corrupt, rather than because another release
 /// wrote it.
-fn is_corruption(open_result: Result<PageStore, CheckpointError>) -> bool {
+fn is_checkpoint_corrupt(open_result: Result<PageStore, CheckpointError>) -> bool {
     let error = match open_result {
         Ok(store) => store.load(&mut |_, _| Ok(())).err(),
         Err(error) => Some(error),
@@ -330,7 +334,7 @@ pub(crate) fn checkpoint_header(store: &PageStore) -> CheckpointHeader {
 }
 
 /// Seals full chunks during replay. Chunks that were sealed before the crash are only evicted.
-fn seal_now(shard: &mut Shard) -> LedgerResult<()> {
+fn seal_full_chunks(shard: &mut Shard) -> LedgerResult<()> {
     for chunk in shard.take_full_chunks() {
         if shard.journal().sealed_chunk_count() <= chunk.number {
             shard

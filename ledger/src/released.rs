@@ -30,7 +30,7 @@ impl Ledger {
     }
 
     pub fn asked_by(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
-        self.requested_by(ids)
+        self.transfer_caller_names(ids)
     }
 
     pub fn standing(&self, which: Which) -> LedgerResult<Instructions> {
@@ -126,7 +126,7 @@ impl AsyncLedger {
 #[doc(hidden)]
 impl SealedAudit {
     pub fn add_up(&mut self, position: &AuditPosition) -> bool {
-        self.sum_until(position)
+        self.sum_and_verify_until(position)
     }
 }
 

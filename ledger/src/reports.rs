@@ -96,7 +96,7 @@ impl Ledger {
     ///
     /// # Errors
     /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.
-    pub fn retired_loans(&self) -> LedgerResult<u64> {
+    pub fn retired_loan_count(&self) -> LedgerResult<u64> {
         self.look(|book| u64::try_from(book.loans().retired_count()).unwrap_or(u64::MAX))
     }
 
@@ -130,7 +130,7 @@ pub fn trial_balance_as_of(history: &impl Past, date: BusinessDate) -> LedgerRes
 /// Returns the current state of every account, in the order they were opened.
 pub fn accounts(book: &Book) -> impl Iterator<Item = Account> + '_ {
     let slots = (0_u32..).take(book.accounts().len()).map(AccountSlot::new);
-    slots.map(|slot| fen_book::accounts::client_view(&book.accounts().read(slot)))
+    slots.map(|slot| fen_book::accounts::account_without_internal_fields(&book.accounts().read(slot)))
 }
 
 /// A trial balance builder, fed with accounts or with the partial results of several shards.

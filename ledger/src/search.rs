@@ -16,7 +16,7 @@ use crate::error::{LedgerResult, dedup_messages, error_message};
 use crate::lookup::{accounts_of, customer_of, sealed_transfers};
 use crate::past::Past;
 use crate::statement::{LINES_MAX, Period, StatementQuery, period_timestamp_range, statement};
-use fen_book::clearing::as_submitted;
+use fen_book::clearing::to_submitted_transfer;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountSlot, Amount, Book, Code, LedgerCode, QueryFilter,
     TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
@@ -134,7 +134,7 @@ impl TransferSearch {
         if transfer.flags.contains(TransferFlags::FROM_OTHER_SHARD) && !names_account {
             return false;
         }
-        let transfer = &as_submitted(transfer);
+        let transfer = &to_submitted_transfer(transfer);
         let sides = [transfer.debit_account_id, transfer.credit_account_id];
         transfer.is_transfer()
             && self.id.contains(&transfer.id)
@@ -158,7 +158,7 @@ impl TransferSearch {
         self.limit.min(FOUND_MAX)
     }
 
-    fn is_full(&self, found: &[Transfer]) -> bool {
+    fn has_reached_limit(&self, found: &[Transfer]) -> bool {
         found.len() >= usize::try_from(self.capped_limit()).unwrap_or(usize::MAX)
     }
 
@@ -185,7 +185,7 @@ impl TransferSearch {
     }
 
     /// Returns whether the search cannot match anything.
-    fn is_empty(&self) -> bool {
+    fn matches_nothing(&self) -> bool {
         let empty =
             self.timestamp.0.as_ref().is_some_and(|bounds| bounds.is_empty() || bounds.end().is_zero());
         self.limit == 0 || empty
@@ -276,8 +276,9 @@ impl AccountSearch {
 
     fn scan(&self, book: &Book) -> Vec<Account> {
         let limit = usize::try_from(self.limit.min(FOUND_MAX)).unwrap_or(usize::MAX);
-        let account_at =
-            |slot: u32| fen_book::accounts::client_view(&book.accounts().read(AccountSlot::new(slot)));
+        let account_at = |slot: u32| {
+            fen_book::accounts::account_without_internal_fields(&book.accounts().read(AccountSlot::new(slot)))
+        };
         let is_match = |account: &Account| self.matches(account) && book.accounts().serves(account.id);
         let slots = self.slots_in_time_bounds(book);
         match self.direction {
@@ -371,7 +372,7 @@ pub struct FoundTransfers {
 /// # Errors
 /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
 pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<FoundTransfers> {
-    if search.is_empty() {
+    if search.matches_nothing() {
         return Ok(FoundTransfers::default());
     }
     let account = search.account_id.or(search.debit_account_id).or(search.credit_account_id);
@@ -389,7 +390,7 @@ pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<F
         found.extend(tail.iter().copied());
     }
     let mut sealed = sealed_transfers(journal, history.lookup(), &search.coarse_filter(), below);
-    while !search.is_full(&found) {
+    while !search.has_reached_limit(&found) {
         match sealed.next() {
             Some(Ok(next)) if search.matches(&next.record) => found.push(next.record),
             Some(Ok(_)) => {}
@@ -418,7 +419,7 @@ fn search_account_entries(
     while let Some(page) = statement(history, &request)? {
         errors.extend(page.faults);
         found.extend(page.lines.iter().map(|line| line.transfer).filter(|record| search.matches(record)));
-        request.after = page.next.filter(|_| !search.is_full(&found));
+        request.after = page.next.filter(|_| !search.has_reached_limit(&found));
         if request.after.is_none() {
             break;
         }

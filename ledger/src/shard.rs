@@ -51,7 +51,7 @@ pub type Repairer = Arc<dyn Fn(&JournalError) -> bool + Send + Sync>;
 pub type Mender = Repairer;
 
 /// The maximum number of history repairs for one command before it fails.
-const REPAIRS_MAX: usize = 8;
+const HISTORY_REPAIRS_MAX: usize = 8;
 
 /// A shard. See the module documentation.
 pub struct Shard {
@@ -140,14 +140,14 @@ impl Shard {
         }
         let mut restore = Restore::of(&header.book).map_err(|reason| open_error(&reason))?;
         let (generation, marker) = (store.hold_current(), store.corruption_marker());
-        verify_retired(&generation, &marker).map_err(|error| load_error(&error))?;
+        verify_retired_records(&generation, &marker).map_err(|error| checkpoint_load_error(&error))?;
         let skipped = restore.skip_retired(page_source(Arc::clone(&generation), &marker));
         let skipped = skipped.map_err(|reason| open_error(&reason))?;
         let mut visit = |id: PageId, bytes: &[u8]| {
             if id.table >= OTHER_TABLES { others(id, bytes) } else { restore.page(id.table, id.page, bytes) }
         };
         let loaded = generation.load_where(&|id| !skipped.contains(id.table, id.page), &mut visit);
-        loaded.map_err(|error| load_error(&error))?;
+        loaded.map_err(|error| checkpoint_load_error(&error))?;
         let book = restore.finish().map_err(|reason| open_error(&reason))?;
         let sealed = journal.sealed_chunk_count();
         if sealed < header.book.chunk {
@@ -209,7 +209,7 @@ impl Shard {
         assert!(index.get() == self.applied.get() + 1, "entries must be applied in order without gaps");
         let prefetch = self.prefetch(command)?;
         let first = self.book.tail().next_number();
-        let reply = self.with_storage(|shard| shard.book.apply(command, timestamp, &prefetch))?;
+        let reply = self.catch_storage_failure(|shard| shard.book.apply(command, timestamp, &prefetch))?;
         self.applied = index;
         if let Reply::Loans(LoanReply::DayEnd(chunk)) = &reply {
             self.day_end_work.add_chunk(chunk, self.book.tail().next_number().get() - first.get());
@@ -221,7 +221,7 @@ impl Shard {
     ///
     /// # Errors
     /// Returns [`LedgerError::Stopped`] if such a read fails. The shard must then be discarded.
-    pub fn with_storage<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> LedgerResult<T> {
+    pub fn catch_storage_failure<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> LedgerResult<T> {
         catch_unwind(AssertUnwindSafe(|| work(self))).map_err(|panic| match self.book.storage_failure() {
             Some(reason) => LedgerError::Stopped(Arc::from(reason)),
             None => resume_unwind(panic),
@@ -241,9 +241,9 @@ impl Shard {
     /// See [`Book::retire_step`].
     ///
     /// # Errors
-    /// See [`Shard::with_storage`].
+    /// See [`Shard::catch_storage_failure`].
     pub fn retire_step(&mut self) -> LedgerResult<bool> {
-        self.with_storage(|shard| shard.book.retire_step())
+        self.catch_storage_failure(|shard| shard.book.retire_step())
     }
 
     /// Returns the work of day-ends since the last call, as bytes of transfers that take about as long to
@@ -263,13 +263,15 @@ impl Shard {
         loop {
             match self.prefetch_referenced(&referenced) {
                 Ok(prefetch) => return Ok(prefetch),
-                Err(error) if repairs < REPAIRS_MAX && self.try_repair(&error) => repairs += 1,
+                Err(error) if repairs < HISTORY_REPAIRS_MAX && self.try_repair_history(&error) => {
+                    repairs += 1;
+                }
                 Err(error) => return Err(LedgerError::Stopped(error_message(&error))),
             }
         }
     }
 
-    fn try_repair(&self, error: &JournalError) -> bool {
+    fn try_repair_history(&self, error: &JournalError) -> bool {
         error.is_corruption() && self.repairer.as_ref().is_some_and(|repairer| repairer(error))
     }
 
@@ -407,10 +409,10 @@ impl Shard {
         self.book.free_unpacked_records();
     }
 
-    /// Calls [`Book::serve`] and then [`Book::pack_unserved`].
+    /// Calls [`Book::serve`] and then [`Book::pack_unserved_customers`].
     pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
         self.book.serve(visible, deciding);
-        self.book.pack_unserved();
+        self.book.pack_unserved_customers();
     }
 
     /// See [`Book::quarantine_day_end_task`].
@@ -443,13 +445,13 @@ impl Shard {
     }
 }
 
-fn load_error(error: &CheckpointError) -> LedgerError {
+fn checkpoint_load_error(error: &CheckpointError) -> LedgerError {
     let message = error_message(error);
     if error.is_corruption() { LedgerError::Damaged(message) } else { LedgerError::Open(message) }
 }
 
 /// Verifies the list of retired records and, if a page was found corrupt since the last start, every page.
-fn verify_retired(generation: &Generation, marker: &CorruptionMarker) -> Result<(), CheckpointError> {
+fn verify_retired_records(generation: &Generation, marker: &CorruptionMarker) -> Result<(), CheckpointError> {
     let list = Table::Retirement.number();
     if generation.location(PageId { table: list, page: 0 }).is_none() {
         return Ok(());

@@ -31,10 +31,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 const LIST_FILE_NAME: &str = "PASSED_OVER";
-const TEMP_NAME: &str = "PASSED_OVER.new";
+const TEMP_FILE_NAME: &str = "PASSED_OVER.new";
 const LIST_FILE_HEADER: &str = "fen passed over, format 1";
 /// The operation name of a day-end.
-const DAY_END: &str = "day_end";
+const DAY_END_OPERATION: &str = "day_end";
 /// Maximum length of a stored reason.
 const REASON_BYTES_MAX: usize = 400;
 /// Maximum size of the list that is read.
@@ -71,7 +71,7 @@ impl SkippedCommand {
     pub(crate) fn with_failure(self, reason: &str, task: Option<(DayEndTask, u128)>) -> Self {
         let reason: String = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
         let end = reason.floor_char_boundary(REASON_BYTES_MAX.min(reason.len()));
-        let quarantined = task.filter(|_| self.op == DAY_END);
+        let quarantined = task.filter(|_| self.op == DAY_END_OPERATION);
         Self {
             reason: reason[..end].trim().to_owned(),
             quarantined,
@@ -83,7 +83,7 @@ impl SkippedCommand {
     /// Returns whether the ledger can continue without the command. For a day-end, the failing item must be
     /// known.
     pub(crate) fn can_be_skipped(&self) -> bool {
-        self.quarantined.is_some() || self.op != DAY_END
+        self.quarantined.is_some() || self.op != DAY_END_OPERATION
     }
 
     fn to_line(&self) -> String {
@@ -163,7 +163,7 @@ impl SkippedList {
             .all()
             .into_iter()
             .find(|listed| listed.quarantined.is_none() && listed.digest == command_digest)?;
-        Some(failure_error(&known))
+        Some(skipped_command_error(&known))
     }
 
     /// Durably adds a command to the list.
@@ -186,7 +186,7 @@ impl SkippedList {
 }
 
 /// Builds the error returned to the command's sender.
-pub(crate) fn failure_error(listed: &SkippedCommand) -> LedgerError {
+pub(crate) fn skipped_command_error(listed: &SkippedCommand) -> LedgerError {
     let SkippedCommand { entry, op, reason, .. } = listed;
     LedgerError::Unreadable(Arc::from(format!(
         "{op} fails an assertion in this release ({reason}); it had no effect, and log entry {entry} \
@@ -218,14 +218,14 @@ fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
 fn write(disk: &dyn Disk, listed: &[SkippedCommand]) -> std::io::Result<()> {
     let lines = [LIST_FILE_HEADER.to_owned()].into_iter().chain(listed.iter().map(SkippedCommand::to_line));
     let text: String = lines.map(|line| line + "\n").collect();
-    match disk.remove(Path::new(TEMP_NAME)) {
+    match disk.remove(Path::new(TEMP_FILE_NAME)) {
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
         Ok(()) | Err(_) => {}
     }
-    let file = disk.create(Path::new(TEMP_NAME))?;
+    let file = disk.create(Path::new(TEMP_FILE_NAME))?;
     file.write_at(text.as_bytes(), 0)?;
     file.sync()?;
-    disk.rename(Path::new(TEMP_NAME), Path::new(LIST_FILE_NAME))?;
+    disk.rename(Path::new(TEMP_FILE_NAME), Path::new(LIST_FILE_NAME))?;
     disk.sync_dir(Path::new(""))
 }
 
@@ -243,7 +243,7 @@ pub fn op(command: &Command<'_>) -> &'static str {
         Command::EndChains(_) => "post_pending_chains",
         Command::Loans(body) => match LoanCommand::decode(body) {
             Ok(LoanCommand::PutProduct(_)) => "put_product",
-            Ok(LoanCommand::DayEnd { .. }) => DAY_END,
+            Ok(LoanCommand::DayEnd { .. }) => DAY_END_OPERATION,
             Ok(LoanCommand::Orders(orders)) => {
                 orders.first().map_or("loans", |order| order.act.operation().name())
             }
@@ -253,7 +253,7 @@ pub fn op(command: &Command<'_>) -> &'static str {
             Ok(AgreementCommand::PutProduct(_)) => "put_deposit_product",
             Ok(AgreementCommand::Lend(_)) => "disburse",
             Ok(AgreementCommand::Orders(orders)) => {
-                orders.first().map_or("agreements", |order| agreement_op(&order.act))
+                orders.first().map_or("agreements", |order| agreement_operation_name(&order.act))
             }
             Err(_) => "agreements",
         },
@@ -266,7 +266,7 @@ pub fn op(command: &Command<'_>) -> &'static str {
 }
 
 /// The list of skipped commands uses one name for all operations on receivables.
-const fn agreement_op(action: &AgreementAction) -> &'static str {
+const fn agreement_operation_name(action: &AgreementAction) -> &'static str {
     if action.receivable().is_some() { "receivable" } else { action.operation().name() }
 }
 

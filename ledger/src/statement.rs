@@ -190,7 +190,7 @@ impl StatementQuery {
     }
 
     /// Returns the part of a period's records that comes after the cursor.
-    fn after_cursor(&self, numbers: Range<RecordNumber>) -> Range<RecordNumber> {
+    fn records_after_cursor(&self, numbers: Range<RecordNumber>) -> Range<RecordNumber> {
         match (self.after, self.direction) {
             (None, _) => numbers,
             (Some(cursor), Direction::NewestFirst) => numbers.start..numbers.end.min(cursor.number),
@@ -233,7 +233,7 @@ fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<TailS
                 PeriodBound::Number(number) => number,
                 PeriodBound::Timestamp(_) => RecordNumber::ZERO,
             };
-            let numbers = request.after_cursor(first..end);
+            let numbers = request.records_after_cursor(first..end);
             book.tail_entries(&request.account_filter(), &numbers, |_record| true)
         }
     };
@@ -314,7 +314,8 @@ fn finish(
                     }
                 }
             }
-            let numbers = request.after_cursor(numbers[0].start..numbers[1].end.min(tail_part.tail_start));
+            let numbers =
+                request.records_after_cursor(numbers[0].start..numbers[1].end.min(tail_part.tail_start));
             let sealed = EntriesQuery {
                 slot: tail_part.slot,
                 newest_chunk: tail_part.newest_sealed,
@@ -350,7 +351,7 @@ struct StatementPageBuilder {
 
 impl StatementPageBuilder {
     /// Returns whether the page has one line more than its limit, which means that there is a next page.
-    fn is_full(&self) -> bool {
+    fn has_next_page(&self) -> bool {
         self.lines.len() > usize::try_from(self.limit).unwrap_or(usize::MAX)
     }
 
@@ -370,7 +371,7 @@ impl StatementPageBuilder {
 
     fn extend(&mut self, entries: Vec<Entry>) {
         for entry in entries {
-            if self.is_full() {
+            if self.has_next_page() {
                 return;
             }
             self.push(&entry);
@@ -379,7 +380,7 @@ impl StatementPageBuilder {
 
     fn extend_from_journal(&mut self, journal: &Journal, sealed: EntriesQuery, errors: &mut Vec<Arc<str>>) {
         let mut entries = journal.account_entries(sealed);
-        while !self.is_full() {
+        while !self.has_next_page() {
             match entries.next() {
                 Some(Ok((found, balances))) => {
                     self.push(&Entry { number: found.number, record: found.record, balances });
@@ -392,7 +393,7 @@ impl StatementPageBuilder {
 
     /// Finishes the page and returns the cursor of the next one, if any.
     fn finish_page(&mut self, request: &StatementQuery) -> Option<Cursor> {
-        if !self.is_full() {
+        if !self.has_next_page() {
             return None;
         }
         self.lines.pop();

@@ -12,7 +12,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// The maximum time to wait for the reason.
-const REASON_TIMEOUT: Duration = Duration::from_secs(1);
+const STOP_REASON_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The stop reason, once there is one. Clones share the same state.
 #[derive(Clone, Default)]
@@ -30,7 +30,7 @@ impl StopReason {
     pub(crate) fn wait_for_error(&self) -> LedgerError {
         let (reason, changed) = &*self.0;
         let reason = reason.lock().unwrap_or_else(PoisonError::into_inner);
-        let waited = changed.wait_timeout_while(reason, REASON_TIMEOUT, |reason| reason.is_none());
+        let waited = changed.wait_timeout_while(reason, STOP_REASON_TIMEOUT, |reason| reason.is_none());
         let (reason, _timeout) = waited.unwrap_or_else(PoisonError::into_inner);
         reason
             .clone()

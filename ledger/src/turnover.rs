@@ -94,7 +94,7 @@ struct TurnoverAccumulator {
 }
 
 fn reporting_intervals(book: &Book, query: &TurnoverQuery) -> Vec<ReportingInterval> {
-    let (first, end) = period_timestamp_range(&by_booking_date(&query.period), book);
+    let (first, end) = period_timestamp_range(&to_booking_date_period(&query.period), book);
     let end = end.unwrap_or(Timestamp::MAX);
     if query.split == Split::Whole {
         return vec![ReportingInterval { date: None, first, end }];
@@ -123,7 +123,7 @@ fn reporting_intervals(book: &Book, query: &TurnoverQuery) -> Vec<ReportingInter
 }
 
 /// Converts a period of value dates to the same period of booking dates.
-fn by_booking_date(period: &Period) -> Period {
+fn to_booking_date_period(period: &Period) -> Period {
     match *period {
         Period::Valued { first, last } => Period::Booked { first, last },
         Period::All | Period::Stamps { .. } | Period::Booked { .. } => *period,
@@ -215,7 +215,7 @@ fn account_turnover(
     let mut tally = history.look(move |book| TurnoverAccumulator::new(book, &owned_query))?;
     let mut page = StatementQuery {
         account_id,
-        period: by_booking_date(&query.period),
+        period: to_booking_date_period(&query.period),
         direction: Direction::OldestFirst,
         after: None,
         limit: LINES_MAX,

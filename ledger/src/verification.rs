@@ -23,7 +23,7 @@ impl Ledger {
                 loop {
                     let known = sealed.known_accounts();
                     let position = durable.read(move |shard| shard.audit_position(known))?;
-                    if !sealed.sum_until(&position) {
+                    if !sealed.sum_and_verify_until(&position) {
                         break;
                     }
                 }

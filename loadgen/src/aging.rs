@@ -136,7 +136,7 @@ fn measure_year(
         resident_bytes: resident_sum / SAMPLED_DAYS,
         per_second: ratio_or_zero(to_f64(operations), started.elapsed().as_secs_f64()),
         cpu_seconds: process_cpu().saturating_sub(cpu).as_secs_f64(),
-        retired_loans: ledger.retired_loans()?,
+        retired_loans: ledger.retired_loan_count()?,
         // The log is reused, so it does not grow with history.
         disk_bytes: disk_bytes(path).saturating_sub(disk_bytes(&path.join("log"))),
         ..AgingYear::default()

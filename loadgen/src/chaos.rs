@@ -146,7 +146,7 @@ fn run_rounds(
     // The first node has the small disk.
     let small_disk_path = run_dir.join("node-1");
     let sandbox = config.is_sandboxed.then(|| Sandbox::new(NODE_COUNT, &small_disk_path)).transpose()?;
-    let port = LocalClusterLayout::free_port(NODE_COUNT)
+    let port = LocalClusterLayout::reserve_base_port(NODE_COUNT)
         .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
     let hosts = sandbox
         .as_ref()

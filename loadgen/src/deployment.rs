@@ -89,7 +89,7 @@ impl Deployment {
         if plan.is_embedded() {
             return Ok(Self::InProcess(Ledger::open(data_dir.path())?, data_dir));
         }
-        let port = LocalClusterLayout::free_port(plan.replicas)
+        let port = LocalClusterLayout::reserve_base_port(plan.replicas)
             .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
         let has_tls = plan.hosting == LedgerHosting::TlsServers;
         let layout = LocalClusterLayout {

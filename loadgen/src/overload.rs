@@ -275,10 +275,11 @@ pub fn run(
         return Err(LoadError::Parameter(format!("--batch must be 1 to {EVENTS_MAX}")));
     }
     let data_dir = RunDir::open(plan.data)?;
-    let port = LocalClusterLayout::free_port(3)
+    let port = LocalClusterLayout::reserve_base_port(3)
         .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
     let layout = LocalClusterLayout { nodes: 3, port, is_plaintext: true, hosts: NodeIpAssignment::Loopback };
-    let processes = LocalCluster::start_quietly(program, &layout.ensure_config_files(data_dir.path())?)?;
+    let processes =
+        LocalCluster::start_with_log_files(program, &layout.ensure_config_files(data_dir.path())?)?;
     let admin = ClusterTarget::connect_local(&processes)?;
     admin.block_on(processes.bootstrap(1))?;
     let ids: Vec<AccountId> = (0..ACCOUNT_COUNT).map(account_id).collect();

@@ -7,7 +7,7 @@ use crate::services::new_history_client;
 use crate::statements::{period, period_message};
 use crate::{records, wire};
 use fen_book::{AccountId, LedgerCode, RecordNumber};
-use fen_ledger::export::{ExportLine, ExportPage, ExportRequest, LINES_MAX, PageRequest};
+use fen_ledger::export::{ExportLine, ExportPage, ExportPageRequest, ExportRequest, LINES_MAX};
 
 message_mappings! {
     ExportLine as ExportLine { booked_on, value_on } and { number: record, record: transfer }, ..wire::ExportLine::default();
@@ -25,7 +25,7 @@ pub fn export_message(request: &ExportRequest) -> wire::ExportRequest {
 }
 
 /// Decodes the export request for one shard.
-pub fn export_request(message: &wire::ExportPartRequest) -> (ExportRequest, PageRequest) {
+pub fn export_request(message: &wire::ExportPartRequest) -> (ExportRequest, ExportPageRequest) {
     let request = message.asked.as_ref();
     let ids = request.map(|request| &request.account_ids[..]).unwrap_or_default();
     let ledgers = request.map(|request| &request.ledgers[..]).unwrap_or_default();
@@ -35,7 +35,7 @@ pub fn export_request(message: &wire::ExportPartRequest) -> (ExportRequest, Page
         ledgers: ledgers.iter().map(|ledger| LedgerCode::new(*ledger)).collect(),
         accounts: ids.iter().map(|id| AccountId::new(records::wide(Some(*id)))).collect(),
     };
-    let page_request = PageRequest {
+    let page_request = ExportPageRequest {
         from: RecordNumber::new(message.from_record),
         below: message.below_record.map(RecordNumber::new),
         lines_max: if limit == 0 { LINES_MAX } else { limit },
@@ -94,7 +94,7 @@ mod tests {
             from_record: 9,
             below_record: Some(12),
         };
-        let page_request = PageRequest {
+        let page_request = ExportPageRequest {
             from: RecordNumber::new(9),
             below: Some(RecordNumber::new(12)),
             lines_max: LINES_MAX,

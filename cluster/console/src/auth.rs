@@ -8,7 +8,7 @@
 //! rejected, and a form is accepted only with a token derived from a cookie's secret and the logged-in user.
 
 use crate::cookies::{
-    FLASH_COOKIE, append_name_suffix, decode_hex_text, encode_hex, name_suffix, read_request_cookie,
+    FLASH_COOKIE, append_name_suffix, cookie_port_suffix, decode_hex_text, encode_hex, read_request_cookie,
     set_cookie,
 };
 use crate::error::Error;
@@ -33,7 +33,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 /// The cookie with the secret from which form tokens are derived.
-const SEED_COOKIE: &str = "fen_seed";
+const FORM_TOKEN_SEED_COOKIE: &str = "fen_seed";
 /// The login cookie: `link.` followed by a value that [`LoginStore`] knows, or `token.` followed by a bearer
 /// token.
 const LOGIN_COOKIE: &str = "fen_login";
@@ -43,7 +43,7 @@ const LANGUAGE_COOKIE: &str = "fen_language";
 /// and attributes.
 const TOKEN_BYTES_MAX: usize = 3_900;
 /// Maximum number of logins checked per browser.
-const LINKS_MAX: usize = 4;
+const LOGINS_PER_BROWSER_MAX: usize = 4;
 /// Maximum size of a form that is preserved while the user logs in again. Too small for payment files.
 const PRESERVED_FORM_BYTES_MAX: usize = 64 << 10;
 /// The Content Security Policy: no external resources and no inline scripts.
@@ -57,7 +57,7 @@ fn link_login_secrets(headers: &HeaderMap) -> Vec<&str> {
     let pairs = sent.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
     let others = pairs.filter(|(name, _)| name.starts_with(LOGIN_COOKIE)).map(|(_, value)| value);
     let links = read_request_cookie(headers, LOGIN_COOKIE).into_iter().chain(others);
-    links.filter_map(|login| login.strip_prefix("link.")).take(LINKS_MAX).collect()
+    links.filter_map(|login| login.strip_prefix("link.")).take(LOGINS_PER_BROWSER_MAX).collect()
 }
 
 /// Returns the bearer token forwarded by the bank's single sign-on proxy.
@@ -96,7 +96,7 @@ impl ConsoleState {
     }
 
     /// Queries the other nodes for a login that this node does not know, because it may have restarted since.
-    async fn find_login(&self, headers: &HeaderMap) {
+    async fn fetch_login_from_peers(&self, headers: &HeaderMap) {
         let links = link_login_secrets(headers);
         if links.iter().any(|link| matches!(self.logins.login_state(link), LoginState::Active(_))) {
             return;
@@ -138,15 +138,16 @@ async fn authenticate_and_run(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let (is_secure, cookie_suffix) = (site.host.is_secure(), name_suffix(request.headers()));
-    let (seed, is_new): (Arc<str>, bool) = match read_request_cookie(request.headers(), SEED_COOKIE) {
-        Some(seed) => (Arc::from(seed), false),
-        None => (Arc::from(Uuid::new_v4().simple().to_string()), true),
-    };
+    let (is_secure, cookie_suffix) = (site.host.is_secure(), cookie_port_suffix(request.headers()));
+    let (seed, is_new): (Arc<str>, bool) =
+        match read_request_cookie(request.headers(), FORM_TOKEN_SEED_COOKIE) {
+            Some(seed) => (Arc::from(seed), false),
+            None => (Arc::from(Uuid::new_v4().simple().to_string()), true),
+        };
     let flash = read_request_cookie(request.headers(), FLASH_COOKIE).and_then(decode_hex_text);
     let path = request.uri().path().to_owned();
     let is_login = path.starts_with("/console/login");
-    site.find_login(request.headers()).await;
+    site.fetch_login_from_peers(request.headers()).await;
     if let Some(token) = bearer_token(request.headers()).or_else(|| cookie_token(request.headers())) {
         site.host.refresh_keys(token).await;
     }
@@ -188,7 +189,7 @@ async fn authenticate_and_run(
         }
     };
     if is_new {
-        set_cookie(&mut response, SEED_COOKIE, &seed, is_secure);
+        set_cookie(&mut response, FORM_TOKEN_SEED_COOKIE, &seed, is_secure);
     }
     let sets_new_flash = response.headers().get_all(header::SET_COOKIE).iter();
     let sets_new_flash = sets_new_flash

@@ -73,11 +73,11 @@ impl BankSettings {
         CURRENT.scope(self, work).await
     }
 
-    pub(crate) fn loan_product(&self, id: &str) -> Option<&str> {
+    pub(crate) fn loan_product_name(&self, id: &str) -> Option<&str> {
         self.names.loan_products.get(id)?.localized_text()
     }
 
-    pub(crate) fn deposit_product(&self, id: &str) -> Option<&str> {
+    pub(crate) fn deposit_product_name(&self, id: &str) -> Option<&str> {
         self.names.deposit_products.get(id)?.localized_text()
     }
 
@@ -89,7 +89,7 @@ impl BankSettings {
     fn read(directory: &Path) -> Self {
         let mut settings = Self::default();
         if let Some(text) = settings.read_file(directory, "console.toml") {
-            match parse_names(&text) {
+            match parse_console_toml(&text) {
                 Ok(names) => settings.names = names,
                 Err(error) => settings.errors.push(format!("console.toml: {error}")),
             }
@@ -119,18 +119,18 @@ impl BankSettings {
 
 /// The reason why `console.toml` is invalid.
 #[derive(Debug, Error)]
-enum NamesError {
+enum ConsoleTomlError {
     #[error(transparent)]
     Parse(fen_tabular::TomlError),
     #[error("interbank must begin with https:// or http://")]
     InterbankUrl,
 }
 
-fn parse_names(text: &str) -> Result<Names, NamesError> {
-    let names: Names = fen_tabular::from_toml(text).map_err(NamesError::Parse)?;
+fn parse_console_toml(text: &str) -> Result<Names, ConsoleTomlError> {
+    let names: Names = fen_tabular::from_toml(text).map_err(ConsoleTomlError::Parse)?;
     if names.interbank.as_ref().is_some_and(|url| !url.starts_with("https://") && !url.starts_with("http://"))
     {
-        return Err(NamesError::InterbankUrl);
+        return Err(ConsoleTomlError::InterbankUrl);
     }
     Ok(names)
 }

@@ -14,11 +14,11 @@ use std::fmt::Write as _;
 const PLOT_WIDTH: i128 = 1_000;
 const PLOT_HEIGHT: i128 = 200;
 /// Maximum number of horizontal grid lines.
-const TICKS_MAX: i128 = 5;
+const GRID_LINES_MAX: i128 = 5;
 /// Maximum number of x-axis labels. Narrow screens show every other one.
 const LABELS_MAX: usize = 8;
 /// Maximum width of one label's bars, in hundredths.
-const BARS_MAX: i128 = PLOT_WIDTH * 12;
+const BAR_GROUP_WIDTH_MAX: i128 = PLOT_WIDTH * 12;
 /// The number of series colours in the style sheet.
 const SERIES_COLOUR_COUNT: usize = 6;
 
@@ -86,7 +86,7 @@ impl AxisScale {
         let span = high.saturating_sub(low).max(1);
         // Use 1, 2 or 5 times a power of ten, so that values between grid lines are easy to estimate.
         let mut step = 1_i128;
-        while span / step >= TICKS_MAX {
+        while span / step >= GRID_LINES_MAX {
             let digit = step.to_string().starts_with('2');
             step = if digit { step / 2 * 5 } else { step.saturating_mul(2) };
         }
@@ -236,16 +236,16 @@ fn render_chart(chart: &Chart<'_>, shape: ChartKind) -> Markup {
                         }
                     }
                 }
-                (x_axis(chart, &bounds))
+                (render_x_axis(chart, &bounds))
             }
-            @if !chart.has_table { details { summary { (MessageCatalog::current().frame.as_table) } (as_table(chart)) } }
+            @if !chart.has_table { details { summary { (MessageCatalog::current().frame.as_table) } (render_data_table(chart)) } }
         }
     }
 }
 
 /// Renders the x-axis labels: a subset if there are many, or all of them on two lines if there are a few long
 /// ones.
-fn x_axis(chart: &Chart<'_>, bounds: &[LabelColumn]) -> Markup {
+fn render_x_axis(chart: &Chart<'_>, bounds: &[LabelColumn]) -> Markup {
     let labels = axis_labels(chart.labels, &labelled_columns(bounds));
     let char_count: usize = labels.iter().map(|(_, label)| label.chars().count()).sum();
     let uses_two_lines =
@@ -269,7 +269,7 @@ fn render_series_line(
     (index, series): (usize, &Series),
     scale: AxisScale,
 ) -> Markup {
-    let line = path(bounds, series, scale);
+    let line = svg_path_data(bounds, series, scale);
     let column = |index: usize| bounds.get(index).copied().unwrap_or_default();
     let (first, last) = (column(0), column(series.values.len().min(bounds.len()).saturating_sub(1)));
     let (from, to, baseline) = (first.0 + first.1 / 2, last.0 + last.1 / 2, scale.y(0));
@@ -281,7 +281,7 @@ fn render_series_line(
     }
 }
 
-fn path(bounds: &[LabelColumn], series: &Series, scale: AxisScale) -> String {
+fn svg_path_data(bounds: &[LabelColumn], series: &Series, scale: AxisScale) -> String {
     let mut out = String::new();
     for (index, (value, (x, width))) in series.values.iter().zip(bounds).enumerate() {
         let pen = if index == 0 { 'M' } else { 'L' };
@@ -307,7 +307,7 @@ fn render_series_bars(
             @let base: i128 = if shape == ChartKind::Stacked {
                 chart.series[..series].iter().map(|base| series_value_or_zero(base, index)).fold(0, i128::saturating_add)
             } else { 0 };
-            @let all = (width * 7 / 10).min(BARS_MAX);
+            @let all = (width * 7 / 10).min(BAR_GROUP_WIDTH_MAX);
             @let x = x + (width - all) / 2;
             @let (x, width) = if shape == ChartKind::Stacked { (x, all) } else { (x + all * saturating_to_i128(series) / series_count, all / series_count) };
             @let (one, other) = (scale.y(base), scale.y(base.saturating_add(value_here)));
@@ -326,7 +326,7 @@ fn tooltip_text(chart: &Chart<'_>, index: usize) -> String {
     out
 }
 
-fn as_table(chart: &Chart<'_>) -> Markup {
+fn render_data_table(chart: &Chart<'_>) -> Markup {
     let headers = chart.series.iter().map(|series| TableColumn::Number(&series.name));
     let columns: Vec<TableColumn<'_>> =
         [TableColumn::Text(MessageCatalog::current().frame.at)].into_iter().chain(headers).collect();

@@ -24,7 +24,7 @@ pub(crate) fn decode_hex_text(digits: &str) -> Option<String> {
 
 /// Returns the suffix for cookie names, which is the requested port. Browsers send a host's cookies to all
 /// its ports, and one machine may run several consoles.
-pub(crate) fn name_suffix(headers: &HeaderMap) -> String {
+pub(crate) fn cookie_port_suffix(headers: &HeaderMap) -> String {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let port = host.rsplit_once(':').map_or("", |(_, port)| port);
     if port.parse::<u16>().is_ok() { format!("_{port}") } else { String::new() }
@@ -32,7 +32,7 @@ pub(crate) fn name_suffix(headers: &HeaderMap) -> String {
 
 /// Returns a cookie that the browser sent.
 pub(crate) fn read_request_cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
-    let name = name.to_owned() + &name_suffix(headers);
+    let name = name.to_owned() + &cookie_port_suffix(headers);
     let sent = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
     let mut pairs = sent.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
     pairs.find(|(key, value)| *key == name && !value.is_empty()).map(|(_, value)| value)

@@ -52,7 +52,7 @@ impl Error {
     }
 
     /// Creates an error for a page that does not exist.
-    pub(crate) fn no_page() -> Self {
+    pub(crate) fn page_not_found() -> Self {
         Self::not_found(MessageCatalog::current().errors.no_page)
     }
 
@@ -72,7 +72,7 @@ impl Error {
     }
 
     /// Creates an error for an unresponsive ledger or cluster.
-    pub(crate) fn unreachable(message: impl Into<String>) -> Self {
+    pub(crate) fn service_unavailable(message: impl Into<String>) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, message, RemedyHint::Retry)
     }
 
@@ -80,7 +80,7 @@ impl Error {
     fn unavailable_with_cause(cause: &str) -> Self {
         Self {
             detail: cause.to_owned(),
-            ..Self::unreachable(MessageCatalog::current().errors.ledger_unavailable)
+            ..Self::service_unavailable(MessageCatalog::current().errors.ledger_unavailable)
         }
     }
 

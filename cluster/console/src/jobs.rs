@@ -8,7 +8,7 @@ use maud::{Markup, html};
 
 /// A job at the bank. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum BankJob {
+pub(crate) enum StaffJobFunction {
     Operator,
     Files,
     Teller,
@@ -18,7 +18,7 @@ pub(crate) enum BankJob {
     Supervisor,
 }
 
-impl BankJob {
+impl StaffJobFunction {
     /// All jobs. A user with several starts on the first, unless they have all permissions.
     const ALL: [Self; 7] = [
         Self::Operator,
@@ -69,14 +69,14 @@ impl BankJob {
     }
 
     /// Returns all of the user's jobs.
-    fn all_for(session: &Session) -> Vec<Self> {
+    fn all_for_user(session: &Session) -> Vec<Self> {
         Self::ALL.into_iter().filter(|job| job.applies_to(session)).collect()
     }
 
     /// Returns the job requested by name, or the user's default job. Returns `None` for a user without a
     /// role.
     pub(crate) fn requested_or_default(session: &Session, name: &str) -> Option<Self> {
-        let all = Self::all_for(session);
+        let all = Self::all_for_user(session);
         let named = all.iter().copied().find(|job| job.name() == name);
         // An unrestricted user of an embedded ledger starts on the teller page.
         let is_unrestricted = all.contains(&Self::Files) && all.contains(&Self::CreditOfficer);
@@ -91,7 +91,7 @@ impl BankJob {
 
     /// Renders links to the start pages of the user's other jobs.
     pub(crate) fn render_switcher(session: &Session, current: Self) -> Markup {
-        let all = Self::all_for(session);
+        let all = Self::all_for_user(session);
         let messages = session.messages();
         let tab = |job: &Self| (format!("/console/?as={}", job.name()), job.title(messages), *job == current);
         html! { @if all.len() > 1 { (render_tabs(messages.people.jobs, &all.iter().map(tab).collect::<Vec<_>>())) } }

@@ -95,7 +95,7 @@ pub(crate) fn render_post_form(session: &Session, action: &str, body: &Markup) -
 }
 
 /// Like [`form`], with file uploads.
-pub(crate) fn form_with_files(session: &Session, action: &str, body: &Markup) -> Markup {
+pub(crate) fn render_multipart_form(session: &Session, action: &str, body: &Markup) -> Markup {
     html! {
         form method="post" action=(action) enctype="multipart/form-data" {
             (hidden_fields(session))
@@ -198,13 +198,13 @@ fn render_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>], class: &str) 
 pub(crate) fn render_key_metrics(items: &[(&str, Markup)]) -> Markup {
     html! {
         dl.figures { @for (name, value) in items {
-            div { dt { (name) } dd class=[is_long(value).then_some("long")] { (value) } }
+            div { dt { (name) } dd class=[contains_long_number(value).then_some("long")] { (value) } }
         } }
     }
 }
 
 /// Returns whether a value contains a number too long for large type, such as an amount of many millions.
-fn is_long(value: &Markup) -> bool {
+fn contains_long_number(value: &Markup) -> bool {
     const LARGE_CHARS_MAX: usize = 15;
     value.0.split(['<', '>', ' ']).any(|token| {
         token.len() > LARGE_CHARS_MAX
@@ -224,18 +224,18 @@ pub(crate) fn render_confirmable_action(name: &str, form: &Markup) -> Markup {
 
 /// The severity of a message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Severity {
+pub(crate) enum MessageSeverity {
     Success,
     Warning,
     Error,
 }
 
 /// Renders a prominent message.
-pub(crate) fn render_message(severity: Severity, text: &Markup) -> Markup {
+pub(crate) fn render_message(severity: MessageSeverity, text: &Markup) -> Markup {
     let class = match severity {
-        Severity::Success => "message good",
-        Severity::Warning => "message careful",
-        Severity::Error => "message bad",
+        MessageSeverity::Success => "message good",
+        MessageSeverity::Warning => "message careful",
+        MessageSeverity::Error => "message bad",
     };
     html! { div class=(class) { (text) } }
 }

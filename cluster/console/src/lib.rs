@@ -72,7 +72,7 @@ use tokio::net::TcpListener;
 const FORM_BYTES_MAX: usize = 48 << 20;
 
 /// The delay after a failed accept.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 const STYLESHEET_CSS: &str = include_str!("assets/style.css");
 const ICON_SVG: &str = include_str!("assets/icon.svg");
@@ -87,7 +87,7 @@ pub fn routes(host: Arc<dyn Host>, logins: Arc<LoginStore>) -> Router {
         .merge(auth::routes())
         .merge(operators::routes())
         .merge(staff::routes())
-        .route("/console/{*rest}", any(|| async { error::Error::no_page() }))
+        .route("/console/{*rest}", any(|| async { error::Error::page_not_found() }))
         .layer(middleware::from_fn_with_state(site.clone(), auth::auth_middleware))
         .layer(DefaultBodyLimit::max(FORM_BYTES_MAX));
     Router::new()
@@ -111,7 +111,7 @@ pub async fn serve(listener: TcpListener, pages: Router) -> Infallible {
     loop {
         let Ok((stream, _from)) = listener.accept().await else {
             // For example, too many open files.
-            tokio::time::sleep(ACCEPT_PAUSE).await;
+            tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             continue;
         };
         let pages = TowerToHyperService::new(pages.clone());

@@ -106,12 +106,12 @@ impl LoginStore {
     /// Creates a link that logs in one browser, once, and returns its path on this console. The login is
     /// anonymous if `principal` is empty.
     pub fn create_login_link(&self, state_of: &str) -> String {
-        self.link_with_certificate(state_of, None)
+        self.issue_link_for_certificate(state_of, None)
     }
 
     /// Creates a link for the holder of a certificate. The link and the login are valid only as long as the
     /// certificate.
-    pub fn link_with_certificate(&self, state_of: &str, certificate: Option<&str>) -> String {
+    pub fn issue_link_for_certificate(&self, state_of: &str, certificate: Option<&str>) -> String {
         let holder =
             LoginHolder { principal: state_of.to_owned(), certificate: certificate.map(str::to_owned) };
         format!("/console/login/{}", lock_store(&self.links).issue_secret(holder, LINK_LIFETIME))
@@ -187,7 +187,7 @@ mod tests {
     #[test]
     fn login_carries_the_certificate_of_its_link() {
         let (local, remote) = (LoginStore::default(), LoginStore::default());
-        let link = local.link_with_certificate("person/li", Some("17:ca"));
+        let link = local.issue_link_for_certificate("person/li", Some("17:ca"));
         let holder = LoginHolder { certificate: Some("17:ca".to_owned()), ..sample_holder() };
         let secret = link.rsplit('/').next().unwrap();
         assert_eq!(local.holder_of_link(secret), Some(holder.clone()));

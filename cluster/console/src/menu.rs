@@ -81,18 +81,18 @@ pub(crate) fn render_menu(session: &Session) -> Markup {
                 div {
                     @if !heading.is_empty() { p { (heading) } }
                     ul { @for (path, name, _) in entries {
-                        li { a href=(path) aria-current=[is_current(path, &session.path).then_some("page")] { (name) } }
+                        li { a href=(path) aria-current=[is_current_menu_entry(path, &session.path).then_some("page")] { (name) } }
                     } }
                 }
             }
-            (interbank_group(session))
+            (render_interbank_menu(session))
             a.close href="#main" { (messages.frame.close_menu) }
         }
     }
 }
 
 /// Renders the links to the pages of `fen-interbank`, which checks its own roles.
-fn interbank_group(session: &Session) -> Markup {
+fn render_interbank_menu(session: &Session) -> Markup {
     let (settings, frame) = (BankSettings::current(), &session.messages().frame);
     let entries = [
         ("/", frame.interbank_payments),
@@ -110,7 +110,7 @@ fn interbank_group(session: &Session) -> Markup {
 }
 
 /// Returns whether `path` is the entry's page or one of its subpages.
-fn is_current(entry: &str, path: &str) -> bool {
+fn is_current_menu_entry(entry: &str, path: &str) -> bool {
     let suffix = path.strip_prefix(entry);
     suffix.is_some_and(|rest| rest.is_empty() || (entry != "/console/" && rest.starts_with('/')))
 }

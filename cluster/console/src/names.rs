@@ -19,12 +19,12 @@ const PLACEHOLDER_START: &str = "<!--customer ";
 const PLACEHOLDER_END: &str = "-->";
 
 /// Returns the placeholder for a customer's name.
-pub(crate) fn name_placeholder(customer: u64) -> Markup {
+pub(crate) fn customer_name_placeholder(customer: u64) -> Markup {
     PreEscaped(format!("{PLACEHOLDER_START}{customer}{PLACEHOLDER_END}"))
 }
 
 /// Returns the customer numbers in a page's placeholders.
-fn placeholder_customers(page: &str) -> BTreeSet<u64> {
+fn customer_ids_in_placeholders(page: &str) -> BTreeSet<u64> {
     let placeholders =
         page.split(PLACEHOLDER_START).skip(1).filter_map(|rest| rest.split_once(PLACEHOLDER_END));
     placeholders.filter_map(|(number, _)| number.parse().ok()).collect()
@@ -55,12 +55,15 @@ pub(crate) async fn insert_customer_names(session: &Session, response: Response)
     }
     let (mut head, body) = response.into_parts();
     let Ok(page) = to_bytes(body, usize::MAX).await else { return Response::from_parts(head, Body::empty()) };
-    let customers: Vec<u64> =
-        std::str::from_utf8(&page).map(placeholder_customers).unwrap_or_default().into_iter().collect();
+    let customers: Vec<u64> = std::str::from_utf8(&page)
+        .map(customer_ids_in_placeholders)
+        .unwrap_or_default()
+        .into_iter()
+        .collect();
     if customers.is_empty() {
         return Response::from_parts(head, Body::from(page));
     }
-    let names = session.query_customers(move |file| file.lookup_names(&customers)).await;
+    let names = session.query_customer_file(move |file| file.lookup_names(&customers)).await;
     let names = names.ok().flatten().unwrap_or_default();
     head.headers.remove(header::CONTENT_LENGTH);
     Response::from_parts(head, Body::from(replace_placeholders(&String::from_utf8_lossy(&page), &names)))
@@ -72,10 +75,10 @@ mod tests {
 
     #[test]
     fn names_replace_placeholders_and_are_escaped() {
-        let page = html! { p { "1" (name_placeholder(1)) ", 2" (name_placeholder(2)) " <!--customer 3-->" } }
+        let page = html! { p { "1" (customer_name_placeholder(1)) ", 2" (customer_name_placeholder(2)) " <!--customer 3-->" } }
             .into_string();
         assert_eq!(
-            placeholder_customers(&page),
+            customer_ids_in_placeholders(&page),
             [1, 2].into(),
             "user input must not be treated as a placeholder"
         );

@@ -61,7 +61,7 @@ impl PostedForm {
     ///
     /// # Errors
     /// Returns an error if the form has no id, or is too old for its state to be known.
-    pub(crate) fn already_processed(&self, return_path: &str) -> Result<Option<Response>, Error> {
+    pub(crate) fn response_if_already_processed(&self, return_path: &str) -> Result<Option<Response>, Error> {
         let messages = MessageCatalog::current();
         match self.session.done_forms.form_state(&self.session.principal, self.id()?) {
             FormState::New => Ok(None),
@@ -72,7 +72,7 @@ impl PostedForm {
         }
     }
 
-    /// Marks the form as processed: see [`PostedForm::already_processed`].
+    /// Marks the form as processed: see [`PostedForm::response_if_already_processed`].
     pub(crate) fn mark_processed(&self) {
         if let Ok(form) = self.id() {
             self.session.done_forms.record_processed(&self.session.principal, form);

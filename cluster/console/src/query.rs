@@ -36,6 +36,6 @@ pub(crate) async fn run_query(
     let words = MessageCatalog::current();
     let joined = tokio::task::spawn_blocking(move || with_language_sync(words, || query(&*books))).await;
     joined
-        .map_err(|_stopping| Error::unreachable(MessageCatalog::current().errors.shutting_down))?
+        .map_err(|_stopping| Error::service_unavailable(MessageCatalog::current().errors.shutting_down))?
         .map_err(Error::from)
 }

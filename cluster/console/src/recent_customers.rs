@@ -4,7 +4,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Mutex, PoisonError};
 
 /// The maximum number of customers per user.
-const RECENT_MAX: usize = 10;
+const CUSTOMERS_PER_USER_MAX: usize = 10;
 /// The maximum number of users. Beyond that, the store is cleared.
 const USERS_MAX: usize = 10_000;
 
@@ -22,7 +22,7 @@ impl RecentCustomers {
         let recent = all.entry(principal.to_owned()).or_default();
         recent.retain(|existing| *existing != customer);
         recent.push_front(customer);
-        recent.truncate(RECENT_MAX);
+        recent.truncate(CUSTOMERS_PER_USER_MAX);
     }
 
     /// Returns a user's recently viewed customers, most recent first.

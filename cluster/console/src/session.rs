@@ -19,7 +19,9 @@ use crate::logins::LoginStore;
 use crate::query;
 use crate::recent_customers::RecentCustomers;
 use crate::submitted_forms::SubmittedForms;
-use crate::sum_cache::{AggregateFn, CachedSum, FreshnessPolicy, PageSums, WAIT_TIMEOUT};
+use crate::sum_cache::{
+    AGGREGATE_WAIT_TIMEOUT, AggregateCache, AggregateFn, CachedAggregate, FreshnessPolicy,
+};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use fen_access::role::{Permission, Permissions};
@@ -38,8 +40,8 @@ const LOOKUP_CACHE_TTL: Duration = Duration::from_mins(10);
 pub(crate) struct ConsoleState {
     pub(crate) host: Arc<dyn Host>,
     pub(crate) logins: Arc<LoginStore>,
-    pub(crate) sums: Arc<PageSums>,
-    pub(crate) lookups: Arc<PageSums>,
+    pub(crate) sums: Arc<AggregateCache>,
+    pub(crate) lookups: Arc<AggregateCache>,
     pub(crate) recent_customers: Arc<RecentCustomers>,
     pub(crate) done_forms: Arc<SubmittedForms>,
     pub(crate) settings: Arc<SettingsCache>,
@@ -52,18 +54,18 @@ pub(crate) struct Session {
     pub(crate) principal: String,
     /// The ledger connection, with the user's permissions. Calls block: see [`Session::query_ledger`].
     pub(crate) books: Arc<dyn Connection>,
-    /// The customer file, with the user's permissions; see [`Session::query_customers`].
+    /// The customer file, with the user's permissions; see [`Session::query_customer_file`].
     pub(crate) customers: Option<Arc<dyn CustomerFile>>,
     /// The cluster client, with the user's permissions; `None` for an embedded ledger.
     pub(crate) cluster: Option<Client>,
     pub(crate) host: Arc<dyn Host>,
     /// Cached totals over all accounts: see [`Session::cached_aggregate`].
-    pub(crate) sums: Arc<PageSums>,
-    /// Cached lookups for individual pages: see [`Session::slow_lookup`].
-    pub(crate) lookups: Arc<PageSums>,
+    pub(crate) sums: Arc<AggregateCache>,
+    /// Cached lookups for individual pages: see [`Session::cached_history_lookup`].
+    pub(crate) lookups: Arc<AggregateCache>,
     /// Recently viewed customers.
     pub(crate) recent_customers: Arc<RecentCustomers>,
-    /// See [`PostedForm::already_processed`](crate::posted::PostedForm::already_processed).
+    /// See [`PostedForm::response_if_already_processed`](crate::posted::PostedForm::already_processed).
     pub(crate) done_forms: Arc<SubmittedForms>,
     /// See [`Session::has_permission`].
     pub(crate) permissions: Permissions,
@@ -104,7 +106,7 @@ impl Session {
     ///
     /// # Errors
     /// Returns the error page if the query fails.
-    pub(crate) async fn query_customers<T: Send + 'static>(
+    pub(crate) async fn query_customer_file<T: Send + 'static>(
         &self,
         query: impl FnOnce(&dyn CustomerFile) -> Result<T, ConnectionError> + Send + 'static,
     ) -> Result<Option<T>, Error> {
@@ -121,13 +123,13 @@ impl Session {
         name: impl Into<String>,
         validity: FreshnessPolicy,
         query: impl Fn(&dyn Connection) -> Result<T, ConnectionError> + Send + Sync + 'static,
-    ) -> Result<CachedSum<T>, Error> {
+    ) -> Result<CachedAggregate<T>, Error> {
         let compute: AggregateFn = Arc::new(move |books| Ok(Arc::new(query(books)?)));
         let key = (self.principal.clone(), name.into());
         self.sums
-            .get_or_calculate(&self.books, key, (validity, WAIT_TIMEOUT), compute)
+            .get_or_calculate(&self.books, key, (validity, AGGREGATE_WAIT_TIMEOUT), compute)
             .await
-            .map(CachedSum::downcast)
+            .map(CachedAggregate::downcast)
     }
 
     /// Runs and caches a potentially slow history lookup for a single item. These results never evict cached
@@ -135,17 +137,18 @@ impl Session {
     ///
     /// # Errors
     /// Returns the error page if the query fails.
-    pub(crate) async fn slow_lookup<T: Send + Sync + 'static>(
+    pub(crate) async fn cached_history_lookup<T: Send + Sync + 'static>(
         &self,
         (name, started_at): (String, Instant),
         query: impl Fn(&dyn Connection) -> Result<T, ConnectionError> + Send + Sync + 'static,
-    ) -> Result<CachedSum<T>, Error> {
+    ) -> Result<CachedAggregate<T>, Error> {
         let compute: AggregateFn = Arc::new(move |books| Ok(Arc::new(query(books)?)));
-        let validity = (FreshnessPolicy::For(LOOKUP_CACHE_TTL), WAIT_TIMEOUT.max(started_at.elapsed() * 4));
+        let validity =
+            (FreshnessPolicy::For(LOOKUP_CACHE_TTL), AGGREGATE_WAIT_TIMEOUT.max(started_at.elapsed() * 4));
         self.lookups
             .get_or_calculate(&self.books, (self.principal.clone(), name), validity, compute)
             .await
-            .map(CachedSum::downcast)
+            .map(CachedAggregate::downcast)
     }
 
     /// Returns the CSRF token for this session's forms.
@@ -162,6 +165,6 @@ impl<S: Sync> FromRequestParts<S> for Session {
     type Rejection = Error;
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Error> {
-        parts.extensions.get::<Self>().cloned().ok_or_else(Error::no_page)
+        parts.extensions.get::<Self>().cloned().ok_or_else(Error::page_not_found)
     }
 }

@@ -51,7 +51,7 @@ use axum::{Extension, Router};
 use maud::{Markup, html};
 use serde_json::Value;
 
-fn product_actions(session: &Session, product: &Value) -> Markup {
+fn render_product_actions(session: &Session, product: &Value) -> Markup {
     let id = product["id"].as_str().unwrap_or_default();
     layout::render_action_row(
         &html! { (repricing::render_form_if_permitted(session, product)) (microfinance::cover_policy_form(session, id)) },
@@ -60,7 +60,7 @@ fn product_actions(session: &Session, product: &Value) -> Markup {
 
 /// Renders a product with its forms, which themselves depend on the list of products.
 async fn product_page(session: Session, Path(product): Path<String>) -> forms::PageResult {
-    products::product_page(session, product, product_actions).await
+    products::product_page(session, product, render_product_actions).await
 }
 
 /// Returns the routes of the staff pages.
@@ -84,7 +84,7 @@ pub(crate) fn routes() -> Router<ConsoleState> {
         .route("/console/accounts/{account}/standing/cancel", post(standing::cancel_standing_order))
         .route(
             "/console/accounts/{account}/{act}",
-            get(documents::account_document).merge(post(agreements::handle_agreement_form)),
+            get(documents::download_account_statement).merge(post(agreements::handle_agreement_form)),
         )
         .route("/console/transfers/{transfer}", get(transfer::transfer_page))
         .route("/console/transfers/{transfer}/receipt.pdf", get(documents::download_receipt))
@@ -92,10 +92,10 @@ pub(crate) fn routes() -> Router<ConsoleState> {
         .route("/console/transfers/{transfer}/release", post(transfer::void_reservation))
         .route("/console/transfers/{transfer}/reverse", post(transfer::reverse_transfer))
         .route("/console/loans/{loan}", get(loan::loan_page))
-        .route("/console/loans/{loan}/quote", get(loan_quotes::quote_page))
+        .route("/console/loans/{loan}/quote", get(loan_quotes::payoff_quote_page))
         .route(
             "/console/loans/{loan}/{act}",
-            get(documents::loan_document).merge(post(loan_actions::handle_action)),
+            get(documents::download_loan_document).merge(post(loan_actions::handle_loan_action)),
         )
         .route("/console/files", get(files::files_page))
         .route("/console/files/check", post(files::check_uploaded_file))
@@ -104,7 +104,7 @@ pub(crate) fn routes() -> Router<ConsoleState> {
         .route("/console/files/{file}", get(files::file_page))
         .route(
             "/console/files/{file}/{what}",
-            get(files::status_report).merge(post(files::handle_file_decision)),
+            get(files::download_status_report).merge(post(files::handle_file_decision)),
         )
         .route("/console/day-end", get(day_end::day_end_page).merge(post(day_end::close)))
         .route("/console/portfolio", get(portfolio::portfolio_page))

@@ -10,15 +10,15 @@ use std::sync::{Mutex, PoisonError};
 use uuid::Uuid;
 
 /// Maximum number of remembered forms. The most recent is last.
-const FORMS_MAX: usize = 65_536;
+const REMEMBERED_FORMS_MAX: usize = 65_536;
 
 /// A form's sender and id.
-type SentForm = (String, u128);
+type SubmittedFormKey = (String, u128);
 
 #[derive(Default)]
 struct ProcessedFormSet {
-    done: HashSet<SentForm>,
-    order: VecDeque<SentForm>,
+    done: HashSet<SubmittedFormKey>,
+    order: VecDeque<SubmittedFormKey>,
 }
 
 /// The set of processed forms. See the module documentation.
@@ -66,7 +66,7 @@ impl SubmittedForms {
             return;
         }
         forms.order.push_back(sent);
-        if forms.order.len() > FORMS_MAX
+        if forms.order.len() > REMEMBERED_FORMS_MAX
             && let Some(oldest) = forms.order.pop_front()
         {
             forms.done.remove(&oldest);

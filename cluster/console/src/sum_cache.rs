@@ -1,7 +1,7 @@
 //! A cache for aggregates over all accounts or loans, which take a few hundred milliseconds on a large
 //! ledger.
 //!
-//! No page waits longer than [`WAIT_TIMEOUT`] for an aggregate. It shows the previous value or a notice that
+//! No page waits longer than [`AGGREGATE_WAIT_TIMEOUT`] for an aggregate. It shows the previous value or a notice that
 //! the calculation is running, and loads the new value as soon as it is ready. An aggregate that is shown to
 //! a user as current includes everything that user has done in this console.
 
@@ -15,19 +15,19 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 /// How long a page waits for an aggregate. The whole page should respond within 100 milliseconds.
-pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_millis(60);
+pub(crate) const AGGREGATE_WAIT_TIMEOUT: Duration = Duration::from_millis(60);
 /// An aggregate stays fresh for this multiple of its calculation time, which bounds the load on the ledger
 /// however many users view it.
-const REFRESH_FACTOR: u32 = 30;
+const TTL_TO_CALCULATION_TIME_RATIO: u32 = 30;
 /// The maximum age of a value that is shown.
-const AGE_MAX: Duration = Duration::from_mins(10);
+const STALE_VALUE_AGE_MAX: Duration = Duration::from_mins(10);
 /// The maximum number of cached aggregates. There is one per user and query.
 const ENTRIES_MAX: usize = 256;
 /// How long after a failed calculation its error is returned to the caller.
 const ERROR_TTL: Duration = Duration::from_secs(5);
 
 /// The user and the name of the query.
-type SumKey = (String, String);
+type AggregateCacheKey = (String, String);
 /// A type-erased aggregate, as in [`query`].
 type ErasedAggregate = Arc<dyn Any + Send + Sync>;
 /// A function that calculates an aggregate.
@@ -44,7 +44,7 @@ pub(crate) enum FreshnessPolicy {
 }
 
 /// An aggregate as returned to a page.
-pub(crate) struct CachedSum<T: ?Sized = dyn Any + Send + Sync> {
+pub(crate) struct CachedAggregate<T: ?Sized = dyn Any + Send + Sync> {
     /// The cached value, if any, and its age.
     pub(crate) value_with_age: Option<(Arc<T>, Duration)>,
     /// Whether a newer value is being calculated.
@@ -61,7 +61,7 @@ struct CalculatedAggregate {
 }
 
 #[derive(Default)]
-struct SumEntry {
+struct AggregateCacheEntry {
     calculated: Option<CalculatedAggregate>,
     /// Closes when the running calculation finishes.
     in_flight: Option<watch::Receiver<()>>,
@@ -70,19 +70,19 @@ struct SumEntry {
 }
 
 #[derive(Default)]
-struct SumCache {
+struct AggregateCacheState {
     /// The number of changes that each user has made in this console.
     changes: HashMap<String, u64>,
-    entries: HashMap<SumKey, SumEntry>,
+    entries: HashMap<AggregateCacheKey, AggregateCacheEntry>,
 }
 
-impl SumCache {
+impl AggregateCacheState {
     fn change_count(&self, user: &str) -> u64 {
         self.changes.get(user).copied().unwrap_or(0)
     }
 }
 
-enum SumLookup {
+enum AggregateCacheLookup {
     Hit(ErasedAggregate, Duration),
     /// Another task is calculating it.
     InFlight(watch::Receiver<()>),
@@ -92,33 +92,33 @@ enum SumLookup {
 
 /// The aggregate cache. See the module documentation.
 #[derive(Default)]
-pub(crate) struct PageSums(Mutex<SumCache>);
+pub(crate) struct AggregateCache(Mutex<AggregateCacheState>);
 
-impl PageSums {
+impl AggregateCache {
     /// Records that a user changed something, which makes their cached aggregates stale.
     pub(crate) fn invalidate_for_user(&self, user: &str) {
         *self.lock().changes.entry(user.to_owned()).or_default() += 1;
     }
 
-    fn lock(&self) -> MutexGuard<'_, SumCache> {
+    fn lock(&self) -> MutexGuard<'_, AggregateCacheState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Looks up the aggregate for a request made at the given time.
     fn lookup(
         &self,
-        key: &SumKey,
+        key: &AggregateCacheKey,
         freshness: FreshnessPolicy,
         requested_at: Instant,
-    ) -> Result<SumLookup, Error> {
+    ) -> Result<AggregateCacheLookup, Error> {
         let mut cache = self.lock();
         let changes = cache.change_count(&key.0);
-        let is_live = |entry: &SumEntry| {
+        let is_live = |entry: &AggregateCacheEntry| {
             entry.in_flight.as_ref().is_some_and(is_running)
                 || entry
                     .calculated
                     .as_ref()
-                    .is_some_and(|calculated| calculated.started_at.elapsed() <= AGE_MAX)
+                    .is_some_and(|calculated| calculated.started_at.elapsed() <= STALE_VALUE_AGE_MAX)
         };
         if !cache.entries.contains_key(key) && cache.entries.len() >= ENTRIES_MAX {
             cache.entries.retain(|_, entry| is_live(entry));
@@ -136,30 +136,32 @@ impl PageSums {
             let is_fresh = calculated.started_at >= requested_at
                 || match freshness {
                     FreshnessPolicy::UntilChanged => {
-                        calculated.changes == changes && age <= calculated.duration * REFRESH_FACTOR
+                        calculated.changes == changes
+                            && age <= calculated.duration * TTL_TO_CALCULATION_TIME_RATIO
                     }
                     FreshnessPolicy::For(ttl) => age <= ttl,
                 };
             if is_fresh {
-                return Ok(SumLookup::Hit(calculated.value.clone(), age));
+                return Ok(AggregateCacheLookup::Hit(calculated.value.clone(), age));
             }
         }
         if let Some(in_flight) = entry.in_flight.clone().filter(is_running) {
-            return Ok(SumLookup::InFlight(in_flight));
+            return Ok(AggregateCacheLookup::InFlight(in_flight));
         }
         let (done, in_flight) = watch::channel(());
         entry.in_flight = Some(in_flight);
-        Ok(SumLookup::Miss(done))
+        Ok(AggregateCacheLookup::Miss(done))
     }
 
     /// Returns the previous value, even if it is stale.
-    fn stale_value(&self, key: &SumKey) -> Option<(ErasedAggregate, Duration)> {
+    fn stale_value(&self, key: &AggregateCacheKey) -> Option<(ErasedAggregate, Duration)> {
         let cache = self.lock();
         let calculated = cache.entries.get(key)?.calculated.as_ref()?;
-        Some((calculated.value.clone(), calculated.started_at.elapsed())).filter(|(_, age)| *age <= AGE_MAX)
+        Some((calculated.value.clone(), calculated.started_at.elapsed()))
+            .filter(|(_, age)| *age <= STALE_VALUE_AGE_MAX)
     }
 
-    fn store(&self, key: &SumKey, calculated: Result<CalculatedAggregate, Error>) {
+    fn store(&self, key: &AggregateCacheKey, calculated: Result<CalculatedAggregate, Error>) {
         let mut cache = self.lock();
         let entry = cache.entries.entry(key.clone()).or_default();
         match calculated {
@@ -175,16 +177,16 @@ fn is_running(in_flight: &watch::Receiver<()>) -> bool {
     in_flight.has_changed().is_ok()
 }
 
-impl<T: Send + Sync + 'static> CachedSum<T> {
+impl<T: Send + Sync + 'static> CachedAggregate<T> {
     /// Downcasts a type-erased aggregate to `T`.
-    pub(crate) fn downcast(sum: CachedSum) -> Self {
+    pub(crate) fn downcast(sum: CachedAggregate) -> Self {
         let value_with_age = sum.value_with_age.and_then(|(value, age)| Some((value.downcast().ok()?, age)));
         Self { value_with_age, is_refreshing: sum.is_refreshing }
     }
 }
 
-impl PageSums {
-    /// Returns whatever value is available within a timeout such as [`WAIT_TIMEOUT`]. Starts a background
+impl AggregateCache {
+    /// Returns whatever value is available within a timeout such as [`AGGREGATE_WAIT_TIMEOUT`]. Starts a background
     /// calculation if one is needed and none is running.
     ///
     /// # Errors
@@ -192,19 +194,19 @@ impl PageSums {
     pub(crate) async fn get_or_calculate(
         self: &Arc<Self>,
         connection: &Arc<dyn Connection>,
-        key: SumKey,
+        key: AggregateCacheKey,
         (freshness, timeout): (FreshnessPolicy, Duration),
         calculation: AggregateFn,
-    ) -> Result<CachedSum, Error> {
+    ) -> Result<CachedAggregate, Error> {
         let requested_at = Instant::now();
         let deadline = tokio::time::Instant::now() + timeout;
         loop {
             let mut in_flight = match self.lookup(&key, freshness, requested_at)? {
-                SumLookup::Hit(value, age) => {
-                    return Ok(CachedSum { value_with_age: Some((value, age)), is_refreshing: false });
+                AggregateCacheLookup::Hit(value, age) => {
+                    return Ok(CachedAggregate { value_with_age: Some((value, age)), is_refreshing: false });
                 }
-                SumLookup::InFlight(in_flight) => in_flight,
-                SumLookup::Miss(done) => {
+                AggregateCacheLookup::InFlight(in_flight) => in_flight,
+                AggregateCacheLookup::Miss(done) => {
                     let in_flight = done.subscribe();
                     tokio::spawn(self.clone().calculate_and_store(
                         connection.clone(),
@@ -216,7 +218,7 @@ impl PageSums {
                 }
             };
             if tokio::time::timeout_at(deadline, in_flight.changed()).await.is_err() {
-                return Ok(CachedSum { value_with_age: self.stale_value(&key), is_refreshing: true });
+                return Ok(CachedAggregate { value_with_age: self.stale_value(&key), is_refreshing: true });
             }
         }
     }
@@ -225,7 +227,7 @@ impl PageSums {
     async fn calculate_and_store(
         self: Arc<Self>,
         connection: Arc<dyn Connection>,
-        key: SumKey,
+        key: AggregateCacheKey,
         calculation: AggregateFn,
         done: watch::Sender<()>,
     ) {

@@ -17,11 +17,13 @@ pub(crate) fn agreement_operation(action: &AgreementAction) -> Operation {
 
 /// If a command sets up future automatic transfers of unbounded amount, returns the operation that governs
 /// them and their destination account.
-pub(super) fn deferred_transfer(action: &AgreementAction) -> Option<(Operation, AccountId)> {
+pub(super) fn future_transfer_operation_and_payee(
+    action: &AgreementAction,
+) -> Option<(Operation, AccountId)> {
     // Paying out the remainder of a spending rule lifts the rule from that money.
     let is_rule = matches!(action, AgreementAction::SetRule(_));
     let operation = if is_rule { Operation::EndRule } else { Operation::CreateTransfers };
-    Some((operation, action.deferred_payee()?))
+    Some((operation, action.automatic_transfer_payee()?))
 }
 
 /// Returns the amount of a receivable that a command applies to.
@@ -43,7 +45,7 @@ pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn CommandFac
 
 /// Returns the loan product that an operation names.
 pub(super) fn product_of_agreement(action: &AgreementAction) -> Option<u128> {
-    action.microfinance().and_then(MicrofinanceAction::product_id)
+    action.as_microfinance().and_then(MicrofinanceAction::product_id)
 }
 
 /// Returns the loan that a receivable turns into if its debtor does not pay the part held by the bank.
@@ -61,7 +63,7 @@ pub(super) fn contingent_loan(action: &AgreementAction, ledger: u32) -> Option<E
 }
 
 /// Returns the product of the loan whose collection case a command changes, or zero.
-pub(super) fn product_of_case(order: &AgreementOrder, facts: &dyn CommandFacts) -> u128 {
+pub(super) fn product_of_collection_case(order: &AgreementOrder, facts: &dyn CommandFacts) -> u128 {
     let AgreementAction::Collections(case) = &order.act else { return 0 };
     facts.product_of_loan(case.loan_id)
 }
@@ -74,6 +76,6 @@ pub(crate) fn owning_customer_id(account: AccountId) -> u128 {
 
 /// Returns whether a transfer between two accounts moves money away from the customer, other than to the
 /// bank's internal accounts.
-pub(super) fn leaves_customer(from: AccountId, to: AccountId) -> bool {
+pub(super) fn moves_money_to_other_customer(from: AccountId, to: AccountId) -> bool {
     owning_customer_id(from) != owning_customer_id(to) && home(to) != Home::Everywhere
 }

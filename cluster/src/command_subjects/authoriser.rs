@@ -1,15 +1,16 @@
 //! Checks each event of a command against a principal's permissions, scopes and limits.
 
 use super::agreements::{
-    agreement_operation, contingent_loan, deferred_transfer, leaves_customer, ledger_of_agreement,
-    product_of_agreement, product_of_case, receivable_amount,
+    agreement_operation, contingent_loan, future_transfer_operation_and_payee, ledger_of_agreement,
+    moves_money_to_other_customer, product_of_agreement, product_of_collection_case, receivable_amount,
 };
 use super::facts::CommandFacts;
 use super::moved::{
-    EarlierReservations, amount_of_order, legacy_transfer_amount, moved_by_end, opening_balance,
+    EarlierReservations, amount_of_loan_event, amounts_moved_by_chain_end, legacy_transfer_amount,
+    opening_balance,
 };
-use super::moved_sums::MovedSums;
-use super::{classify_loan_event, held_funds, iter_packed_records, records_operation};
+use super::moved_sums::MovedAmountTotals;
+use super::{classify_loan_event, held_funds, iter_packed_records, operation_for_record_kind};
 use fen_access::check::{
     ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable, combine_results,
 };
@@ -53,17 +54,17 @@ impl<'a> CommandAuthoriser<'a> {
         self.holders.authorize(self.principal, self.approval, operation, events)
     }
 
-    fn new_moved_sums(&self, kind: DailyTotalKind) -> MovedSums<'a> {
+    fn new_moved_sums(&self, kind: DailyTotalKind) -> MovedAmountTotals<'a> {
         let has_daily_limit = |principal: &&Principal| {
             self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit)
         };
         let principal = self.principal.filter(has_daily_limit).filter(|_| self.uses_current_rules());
-        MovedSums::new(self.facts, principal, kind)
+        MovedAmountTotals::new(self.facts, principal, kind)
     }
 
     /// Checks that the principal may submit all these records. Any other kind is treated as transfers.
-    pub(crate) fn check_records(&self, record_kind: u16, bytes: &[u8]) -> Result<(), AccessDenial> {
-        let operation = records_operation(record_kind);
+    pub(crate) fn authorise_records(&self, record_kind: u16, bytes: &[u8]) -> Result<(), AccessDenial> {
+        let operation = operation_for_record_kind(record_kind);
         match record_kind {
             kind::CREATE_ACCOUNTS => {
                 let in_ledger = |account: Account| EventAttributes {
@@ -73,9 +74,9 @@ impl<'a> CommandAuthoriser<'a> {
                 self.authorise(operation, iter_packed_records::<Account>(bytes).map(in_ledger))?;
                 let unlimited = iter_packed_records::<Account>(bytes)
                     .filter(|account| self.uses_current_rules() && has_no_limit(account));
-                self.check_limits(unlimited.map(in_ledger))
+                self.authorise_limit_changes(unlimited.map(in_ledger))
             }
-            kind::OPEN_ACCOUNTS => self.check_openings(bytes),
+            kind::OPEN_ACCOUNTS => self.authorise_account_openings(bytes),
             kind::SET_LIMITS => {
                 let touched = |change: LimitChange| EventAttributes {
                     ledger: if self.uses_current_rules() {
@@ -92,25 +93,28 @@ impl<'a> CommandAuthoriser<'a> {
                 let mut sums = self.new_moved_sums(DailyTotalKind::Paid);
                 let mut touched = Vec::new();
                 for end in iter_packed_records::<ChainEnd>(bytes).filter(|_| self.uses_current_rules()) {
-                    let members = moved_by_end(&end, self.facts);
+                    let members = amounts_moved_by_chain_end(&end, self.facts);
                     let count = members.len();
                     for (index, member) in (1..).zip(members) {
-                        touched.push(sums.add_moved(&member, index < count));
+                        touched.push(sums.add_transfer_amount(&member, index < count));
                     }
                 }
                 self.authorise(operation, touched.into_iter())
             }
-            _transfers => self.check_transfers(operation, bytes),
+            _transfers => self.authorise_transfers(operation, bytes),
         }
     }
 
     /// Checks that the principal may set these limits, if there are any.
-    fn check_limits(&self, limits: impl Iterator<Item = EventAttributes>) -> Result<(), AccessDenial> {
+    fn authorise_limit_changes(
+        &self,
+        limits: impl Iterator<Item = EventAttributes>,
+    ) -> Result<(), AccessDenial> {
         let mut limits = limits.peekable();
         if limits.peek().is_none() { Ok(()) } else { self.authorise(Operation::SetLimits, limits) }
     }
 
-    fn check_openings(&self, bytes: &[u8]) -> Result<(), AccessDenial> {
+    fn authorise_account_openings(&self, bytes: &[u8]) -> Result<(), AccessDenial> {
         let openings = || iter_packed_records::<AccountOpening>(bytes);
         let touched_by = |opening: &AccountOpening, amount: u128| EventAttributes {
             ledger: opening.account.ledger.get(),
@@ -121,7 +125,9 @@ impl<'a> CommandAuthoriser<'a> {
             let all = openings().map(|opening| touched_by(&opening, opening_balance(&opening)));
             self.authorise(Operation::CreateAccounts, all)?;
             let limited = openings().filter(|opening| !opening.limit.is_zero());
-            return self.check_limits(limited.map(|opening| touched_by(&opening, opening_balance(&opening))));
+            return self.authorise_limit_changes(
+                limited.map(|opening| touched_by(&opening, opening_balance(&opening))),
+            );
         }
         self.authorise(Operation::CreateAccounts, openings().map(|opening| touched_by(&opening, 0)))?;
         if openings().any(|opening| opening.has_balance()) {
@@ -134,10 +140,10 @@ impl<'a> CommandAuthoriser<'a> {
             self.authorise(Operation::CreateTransfers, paid)?;
         }
         let limited = openings().filter(|opening| !opening.limit.is_zero() || has_no_limit(&opening.account));
-        self.check_limits(limited.map(|opening| touched_by(&opening, opening.limit.get())))
+        self.authorise_limit_changes(limited.map(|opening| touched_by(&opening, opening.limit.get())))
     }
 
-    fn check_transfers(&self, operation: Operation, bytes: &[u8]) -> Result<(), AccessDenial> {
+    fn authorise_transfers(&self, operation: Operation, bytes: &[u8]) -> Result<(), AccessDenial> {
         if !self.uses_current_rules() {
             let touched = |event: Transfer| EventAttributes {
                 ledger: event.ledger.get(),
@@ -150,12 +156,12 @@ impl<'a> CommandAuthoriser<'a> {
             (self.new_moved_sums(DailyTotalKind::Paid), EarlierReservations::default());
         let touched = |event: Transfer| {
             let moved = earlier.track_moved_amount(&event, self.facts);
-            sums.add_moved(&moved, event.flags.contains(TransferFlags::LINKED))
+            sums.add_transfer_amount(&moved, event.flags.contains(TransferFlags::LINKED))
         };
         let payments = self.authorise(operation, iter_packed_records::<Transfer>(bytes).map(touched));
-        combine_results([self.check_vouchers(bytes), payments].into_iter())?;
+        combine_results([self.authorise_vouchers(bytes), payments].into_iter())?;
         self.check_held_funds(operation, || {
-            held_funds::taken_by_transfers(
+            held_funds::find_account_losing_held_funds(
                 || iter_packed_records::<Transfer>(bytes),
                 |account| self.facts.unheld_funds(account),
             )
@@ -163,7 +169,7 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Checks that the principal may post the journal vouchers among these transfers, if there are any.
-    fn check_vouchers(&self, bytes: &[u8]) -> Result<(), AccessDenial> {
+    fn authorise_vouchers(&self, bytes: &[u8]) -> Result<(), AccessDenial> {
         let in_ledger =
             |leg: Transfer| EventAttributes { ledger: leg.ledger.get(), ..EventAttributes::default() };
         let mut legs = iter_packed_records::<Transfer>(bytes)
@@ -209,7 +215,7 @@ impl<'a> CommandAuthoriser<'a> {
                 let (ledger, product) = self.facts.loan_ledger_and_product(order, product_id);
                 EventAttributes {
                     product,
-                    ..sums.add_event_amount(ledger, amount_of_order(order, self.facts).get(), false)
+                    ..sums.add_event_amount(ledger, amount_of_loan_event(order, self.facts).get(), false)
                 }
             });
             self.authorise(operation, touched)
@@ -246,7 +252,7 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Checks that the principal may submit all these account agreements.
-    pub(crate) fn check_agreements(&self, events: &[AgreementOrder]) -> Result<(), AccessDenial> {
+    pub(crate) fn authorise_agreements(&self, events: &[AgreementOrder]) -> Result<(), AccessDenial> {
         let mut sums = (self.new_moved_sums(DailyTotalKind::Paid), self.new_moved_sums(DailyTotalKind::Lent));
         combine_results(events.iter().map(|order| {
             let mut operation = agreement_operation(&order.act);
@@ -275,8 +281,8 @@ impl<'a> CommandAuthoriser<'a> {
                 &mut sums.0
             };
             let touched = sums.add_event_amount(ledger, order.act.amount_towards_limits(), false);
-            let product =
-                product_of_agreement(&order.act).unwrap_or_else(|| product_of_case(order, self.facts));
+            let product = product_of_agreement(&order.act)
+                .unwrap_or_else(|| product_of_collection_case(order, self.facts));
             let touched = EventAttributes { product, ..touched };
             self.authorise(operation, std::iter::once(touched))?;
             if let AgreementAction::SetCustomer(record) = &order.act {
@@ -286,8 +292,8 @@ impl<'a> CommandAuthoriser<'a> {
                     .map(|ledger| EventAttributes { ledger: ledger.get(), ..EventAttributes::default() });
                 self.authorise(operation, limits)?;
             }
-            if let Some((operation, to)) = deferred_transfer(&order.act)
-                && leaves_customer(order.account_id, to)
+            if let Some((operation, to)) = future_transfer_operation_and_payee(&order.act)
+                && moves_money_to_other_customer(order.account_id, to)
             {
                 let unbounded = EventAttributes {
                     ledger,
@@ -303,7 +309,7 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Checks that the principal may activate a product version.
-    pub(crate) fn check_product(&self, product: &Product) -> Result<(), AccessDenial> {
+    pub(crate) fn authorise_product_activation(&self, product: &Product) -> Result<(), AccessDenial> {
         let touched = EventAttributes {
             ledger: product.ledger.get(),
             product: product.id,

@@ -23,7 +23,7 @@ pub(super) fn first_account_short_of_funds(
 
 /// Returns an account from which a reversal among the transfers takes held funds. The command's other debits of
 /// that account count too, because they can use up its unheld funds first.
-pub(super) fn taken_by_transfers<I: Iterator<Item = Transfer>>(
+pub(super) fn find_account_losing_held_funds<I: Iterator<Item = Transfer>>(
     transfers: impl Fn() -> I,
     unheld_funds: impl Fn(AccountId) -> Option<u128>,
 ) -> Option<AccountId> {

@@ -76,7 +76,7 @@ impl EarlierReservations {
 }
 
 /// Returns the ids of the reservations that packed records post.
-pub(crate) fn posted_by_records(record_kind: u16, bytes: &[u8]) -> BTreeSet<TransferId> {
+pub(crate) fn posted_reservation_ids(record_kind: u16, bytes: &[u8]) -> BTreeSet<TransferId> {
     let posts = |flags: TransferFlags| flags.contains(TransferFlags::POST_PENDING_TRANSFER);
     match record_kind {
         kind::END_CHAINS => {
@@ -98,7 +98,7 @@ pub(super) fn legacy_transfer_amount(transfer: &Transfer) -> u128 {
 }
 
 /// Returns the amounts moved by posting or voiding a chain of reservations, per member.
-pub(super) fn moved_by_end(end: &ChainEnd, facts: &dyn CommandFacts) -> Vec<MovedByTransfer> {
+pub(super) fn amounts_moved_by_chain_end(end: &ChainEnd, facts: &dyn CommandFacts) -> Vec<MovedByTransfer> {
     let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
     let moved = |(ledger, amount): (LedgerCode, Amount)| {
         let amount = if posts { amount.get() } else { 0 };
@@ -118,7 +118,7 @@ pub(super) fn opening_balance(opening: &AccountOpening) -> u128 {
 }
 
 /// Returns the amount of a loan event: the one that it specifies, or else the one that the ledger determines.
-pub(crate) fn amount_of_order(order: &LoanOrder, facts: &dyn CommandFacts) -> Amount {
+pub(crate) fn amount_of_loan_event(order: &LoanOrder, facts: &dyn CommandFacts) -> Amount {
     match order.act.amount() {
         Some(amount) if amount != DUE => amount,
         Some(_) | None if order.act.event().is_some() || order.act.amount().is_some() => {
@@ -130,8 +130,12 @@ pub(crate) fn amount_of_order(order: &LoanOrder, facts: &dyn CommandFacts) -> Am
 }
 
 /// Returns the amount that each packed record moves, in order. For chain posts and voids, see
-/// [`moved_by_ends`].
-pub(crate) fn moved_by_records(record_kind: u16, bytes: &[u8], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
+/// [`amounts_moved_by_chain_ends`].
+pub(crate) fn amounts_moved_by_records(
+    record_kind: u16,
+    bytes: &[u8],
+    facts: &dyn CommandFacts,
+) -> Vec<MovedAmount> {
     match record_kind {
         kind::OPEN_ACCOUNTS => {
             let openings = iter_packed_records::<AccountOpening>(bytes);
@@ -156,27 +160,36 @@ pub(crate) fn moved_by_records(record_kind: u16, bytes: &[u8], facts: &dyn Comma
 
 /// Returns the amounts that chain posts and voids move, each with its record index, because a chain can span
 /// several currencies.
-pub(crate) fn moved_by_ends(bytes: &[u8], facts: &dyn CommandFacts) -> Vec<(usize, MovedAmount)> {
+pub(crate) fn amounts_moved_by_chain_ends(
+    bytes: &[u8],
+    facts: &dyn CommandFacts,
+) -> Vec<(usize, MovedAmount)> {
     let ends = iter_packed_records::<ChainEnd>(bytes).enumerate();
     let moved = ends.flat_map(|(index, end)| {
-        let members = moved_by_end(&end, facts).into_iter();
+        let members = amounts_moved_by_chain_end(&end, facts).into_iter();
         members.map(move |moved| (index, (moved.ledger.get(), moved.kind, moved.amount)))
     });
     moved.collect()
 }
 
 /// Returns the amount that each loan event moves.
-pub(crate) fn moved_by_orders(orders: &[LoanOrder], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
+pub(crate) fn amounts_moved_by_loan_events(
+    orders: &[LoanOrder],
+    facts: &dyn CommandFacts,
+) -> Vec<MovedAmount> {
     let moved = |order: &LoanOrder| {
         let (operation, product_id, _) = classify_loan_event(&order.act);
         let (ledger, _) = facts.loan_ledger_and_product(order, product_id);
-        (ledger, DailyTotalKind::for_operation(operation), amount_of_order(order, facts).get())
+        (ledger, DailyTotalKind::for_operation(operation), amount_of_loan_event(order, facts).get())
     };
     orders.iter().map(moved).collect()
 }
 
 /// Returns the amount that each account agreement moves.
-pub(crate) fn moved_by_agreements(orders: &[AgreementOrder], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
+pub(crate) fn amounts_moved_by_agreements(
+    orders: &[AgreementOrder],
+    facts: &dyn CommandFacts,
+) -> Vec<MovedAmount> {
     let moved = |order: &AgreementOrder| {
         let kind = DailyTotalKind::for_operation(agreement_operation(&order.act));
         (ledger_of_agreement(order, facts), kind, order.act.amount_towards_limits())

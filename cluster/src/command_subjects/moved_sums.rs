@@ -7,7 +7,7 @@ use fen_access::check::EventAttributes;
 use fen_access::day_sums::DailyTotalKind;
 
 /// Running totals of the amounts that events move.
-pub(super) struct MovedSums<'a> {
+pub(super) struct MovedAmountTotals<'a> {
     facts: &'a dyn CommandFacts,
     /// The principal whose daily totals are checked against a limit.
     principal: Option<&'a Principal>,
@@ -34,7 +34,7 @@ fn add_to_ledger_total(
     sum
 }
 
-impl<'a> MovedSums<'a> {
+impl<'a> MovedAmountTotals<'a> {
     /// Starts from zero. Daily totals of this kind are kept only if a principal is given.
     pub(super) fn new(
         facts: &'a dyn CommandFacts,
@@ -45,7 +45,11 @@ impl<'a> MovedSums<'a> {
     }
 
     /// Adds the amount that a transfer moves.
-    pub(super) fn add_moved(&mut self, moved: &MovedByTransfer, is_linked: bool) -> EventAttributes {
+    pub(super) fn add_transfer_amount(
+        &mut self,
+        moved: &MovedByTransfer,
+        is_linked: bool,
+    ) -> EventAttributes {
         let (ledger, facts) = (moved.ledger.get(), self.facts);
         let amount = if moved.is_already_authorised { 0 } else { moved.amount };
         let Some(principal) =
@@ -63,15 +67,15 @@ impl<'a> MovedSums<'a> {
             *sum -= own_posted;
         }
         let counted = if moved.is_counted { moved.amount - own_posted } else { 0 };
-        self.add_counting(ledger, (amount, counted), is_linked)
+        self.add_with_daily_total_share(ledger, (amount, counted), is_linked)
     }
 
     pub(super) fn add_event_amount(&mut self, ledger: u32, amount: u128, is_linked: bool) -> EventAttributes {
-        self.add_counting(ledger, (amount, amount), is_linked)
+        self.add_with_daily_total_share(ledger, (amount, amount), is_linked)
     }
 
     /// Adds `amount`, of which `counted` goes towards the daily total.
-    fn add_counting(
+    fn add_with_daily_total_share(
         &mut self,
         ledger: u32,
         (amount, counted): (u128, u128),

@@ -149,7 +149,7 @@ impl Directory {
     }
 
     /// Releases the shards that the operator did not place, so that a new node gets its share.
-    pub(super) fn narrow_hold(&mut self) {
+    pub(super) fn narrow_hold_to_placed_groups(&mut self) {
         if let Some(hold) = &mut self.balancer.hold {
             hold.covers_all = false;
         }
@@ -169,7 +169,7 @@ mod tests {
         (1..=count).map(|node| (node, sample_node_entry(node))).collect()
     }
 
-    fn new_cluster(count: u64) -> Directory {
+    fn sample_cluster_directory(count: u64) -> Directory {
         let mut directory = Directory::default();
         let version = Behaviour::SIXTH.get();
         let found =
@@ -181,7 +181,7 @@ mod tests {
 
     #[test]
     fn new_cluster_balances_and_upgraded_cluster_does_not() {
-        let new = new_cluster(4);
+        let new = sample_cluster_directory(4);
         assert!(new.has_balancer() && new.balancer.is_automatic);
         let mut old = Directory::default();
         old.apply_change(DirectoryChange::Found { nodes: sample_nodes(4), shards: 1, replicas: 0 }).unwrap();
@@ -192,7 +192,7 @@ mod tests {
 
     #[test]
     fn operator_move_holds_the_balancer_and_invalidates_its_plan() {
-        let mut directory = new_cluster(5);
+        let mut directory = sample_cluster_directory(5);
         let planned =
             BalancerChange::Move { revision: directory.balancer.revision, group: 1, from: 2, to: 5 };
         let mut undisturbed = directory.clone();
@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn removed_node_is_replaced_from_its_own_zone() {
-        let mut directory = new_cluster(5);
+        let mut directory = sample_cluster_directory(5);
         for (node, zone) in (1..).zip(["a", "b", "c", "a", "c"]) {
             directory.change_balancer(BalancerChange::Zone { node, zone: Some(zone.to_owned()) }).unwrap();
         }

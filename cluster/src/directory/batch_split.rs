@@ -10,7 +10,7 @@ pub use error::BatchError;
 
 use crate::directory::Directory;
 use crate::shard::cross_shard_transfer::steps::{
-    CROSS_SHARD, LEDGER_INITIATED, mark_cross_shard, mark_ledger_initiated,
+    CROSS_SHARD_FLAG, LEDGER_INITIATED_FLAG, mark_cross_shard, mark_ledger_initiated,
 };
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RECORD_BYTES, RESULT_BYTES};
@@ -124,7 +124,7 @@ pub fn split_limit_changes_by_shard(
 }
 
 /// Returns the pending transfers referenced by requests to post or void chains.
-pub fn chains_to_find(records: &[u8]) -> Vec<TransferId> {
+pub fn pending_ids_of_chain_ends(records: &[u8]) -> Vec<TransferId> {
     let ends = records.chunks_exact(size_of::<ChainEnd>());
     ends.filter_map(|record| ChainEnd::read_from_bytes(record).ok()).map(|end| end.pending_id).collect()
 }
@@ -137,7 +137,7 @@ pub fn split_chain_ends_by_shard(
 ) -> Result<(usize, BatchPartsByShard), BatchError> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or(BatchError::NotInitialised)?;
-    let pendings = chains_to_find(records);
+    let pendings = pending_ids_of_chain_ends(records);
     let targets: Vec<EventTarget> =
         pendings.iter().map(|id| EventTarget::Shard(found.get(id).copied().unwrap_or(first))).collect();
     Ok((targets.len(), group_by_shard(records, size_of::<ChainEnd>(), &targets, &groups)))
@@ -145,7 +145,7 @@ pub fn split_chain_ends_by_shard(
 
 /// Returns the pending transfers that a batch resolves without naming an account, excluding those that the
 /// batch itself creates.
-pub fn pendings_to_find(records: &[u8]) -> Vec<TransferId> {
+pub fn pending_ids_to_locate(records: &[u8]) -> Vec<TransferId> {
     let transfers =
         records.chunks_exact(RECORD_BYTES).filter_map(|record| Transfer::read_from_bytes(record).ok());
     let mut opened = BTreeSet::new();
@@ -301,7 +301,7 @@ impl TransferRoute {
 impl SplitTransferBatch {
     /// Returns the parts and the rejected events if nothing crosses shards. Otherwise returns an error that
     /// names the cross-shard event.
-    pub fn require_local(self) -> Result<(BatchPartsByShard, Vec<UnroutedTransfers>), BatchError> {
+    pub fn reject_if_cross_shard(self) -> Result<(BatchPartsByShard, Vec<UnroutedTransfers>), BatchError> {
         let unrouted = self
             .unrouted
             .iter()
@@ -328,7 +328,7 @@ impl SplitTransferBatch {
             let (transfer, route) = &events[event];
             // Clients may not set the flags for cross-shard and ledger-ordered transfers. Replace them with
             // another unknown bit, so that the book rejects the transfer.
-            let internal_flags = CROSS_SHARD.with(LEDGER_INITIATED);
+            let internal_flags = CROSS_SHARD_FLAG.with(LEDGER_INITIATED_FLAG);
             let has_internal_flags = transfer.flags.intersects(internal_flags);
             let invalid_flag = TransferFlags::from_bits(1 << 12);
             let sanitised =
@@ -352,10 +352,10 @@ impl SplitTransferBatch {
             };
             let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
             let part = self.parts.entry(route.source_shard()).or_default();
-            if record.flags.intersects(CROSS_SHARD) {
+            if record.flags.intersects(CROSS_SHARD_FLAG) {
                 self.first_cross_shard.get_or_insert(event);
             }
-            part.is_cross_shard |= record.flags.intersects(ends.with(CROSS_SHARD));
+            part.is_cross_shard |= record.flags.intersects(ends.with(CROSS_SHARD_FLAG));
             part.records.put_slice(record.as_bytes());
             part.events.push(event);
             #[cfg(feature = "mutations")]

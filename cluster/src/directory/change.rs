@@ -235,21 +235,21 @@ impl Directory {
                 self.hold_placement(group);
                 self.move_replica(group, from, to)
             }
-            DirectoryChange::AddShard { group, nodes, from } => self.add_shard(group, nodes, from),
+            DirectoryChange::AddShard { group, nodes, from } => self.start_shard_split(group, nodes, from),
             DirectoryChange::SplitReleased { group, at } => {
-                if let Some(shard_split) = self.shard_split_of(group) {
+                if let Some(shard_split) = self.active_split_mut(group) {
                     shard_split.let_go_at.get_or_insert(at);
                 }
                 Ok(())
             }
             DirectoryChange::ReplicasReady { group } => {
-                if let Some(shard_split) = self.shard_split_of(group) {
+                if let Some(shard_split) = self.active_split_mut(group) {
                     shard_split.is_whole = true;
                 }
                 Ok(())
             }
             DirectoryChange::Open { group } => {
-                self.open_shard(group);
+                self.activate_split_shard(group);
                 Ok(())
             }
             DirectoryChange::SplitDone { group } => {
@@ -294,14 +294,14 @@ impl Directory {
                 Ok(())
             }
             DirectoryChange::CommandFailed { group, node, failed } => {
-                self.command_failed(group, node, *failed)
+                self.record_command_failure(group, node, *failed)
             }
             DirectoryChange::CloseDay { through } => {
                 self.closed_through = self.closed_through.max(Some(through));
                 Ok(())
             }
             DirectoryChange::Access(change) => self.access.apply_change(*change).map_err(ChangeError::Access),
-            DirectoryChange::Site(change) => self.change_site(*change),
+            DirectoryChange::Site(change) => self.apply_site_change(*change),
             DirectoryChange::Asked { by, change } => {
                 self.authorise_change(&by, &change)?;
                 self.apply_change(*change)
@@ -337,7 +337,7 @@ impl Directory {
 
 impl DirectoryChange {
     /// Returns whether the change affects state that a standby replicates, as opposed to nodes and replicas.
-    pub(super) fn is_followed(&self) -> bool {
+    pub(super) fn is_replicated_to_standby(&self) -> bool {
         match self {
             Self::PutProduct(_)
             | Self::ProductsRegistered { .. }
@@ -347,7 +347,7 @@ impl DirectoryChange {
             | Self::CloseDay { .. }
             | Self::AddShard { .. }
             | Self::Access(_) => true,
-            Self::Asked { change, .. } => change.is_followed(),
+            Self::Asked { change, .. } => change.is_replicated_to_standby(),
             Self::Found { .. }
             | Self::FoundAtVersion { .. }
             | Self::Balancer(_)

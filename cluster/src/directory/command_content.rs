@@ -7,8 +7,9 @@
 
 use crate::command_subjects::{
     CommandAuthoriser, CommandFacts, LedgerAndProduct, MovedAmount, OrderDetails, ReservationDetails,
-    agreement_operation, classify_loan_event, iter_packed_records, moved_by_agreements, moved_by_ends,
-    moved_by_orders, moved_by_records, records_operation,
+    agreement_operation, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
+    amounts_moved_by_loan_events, amounts_moved_by_records, classify_loan_event, iter_packed_records,
+    operation_for_record_kind,
 };
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::BoxError;
@@ -140,7 +141,7 @@ impl CommandFacts for GatewayFacts<'_> {
 
 /// Returns the read operation of a `fen exec` command, or `None` for a write, which is described by its
 /// [`CommandContent`].
-pub(crate) fn lookup_operation(command: &ExecCommand) -> Option<Operation> {
+pub(crate) fn read_operation_for_command(command: &ExecCommand) -> Option<Operation> {
     Some(match command {
         ExecCommand::LookupAccounts(_)
         | ExecCommand::LookupPositions(_)
@@ -149,7 +150,7 @@ pub(crate) fn lookup_operation(command: &ExecCommand) -> Option<Operation> {
         ExecCommand::LookupTransfers(_)
         | ExecCommand::AccountTransfers(_)
         | ExecCommand::QueryTransfers(_) => Operation::ReadTransfers,
-        ExecCommand::Report(report) => report_operation(report),
+        ExecCommand::Report(report) => read_operation_for_report(report),
         ExecCommand::LookupProducts(_) => Operation::ReadProducts,
         ExecCommand::DayEnd(_) => Operation::CloseDay,
         ExecCommand::CreateAccounts(_)
@@ -168,7 +169,7 @@ pub(crate) fn lookup_operation(command: &ExecCommand) -> Option<Operation> {
 }
 
 /// Returns the read operation of a report.
-pub(crate) fn report_operation(report: &Report) -> Operation {
+pub(crate) fn read_operation_for_report(report: &Report) -> Operation {
     match report.subject() {
         ReportSubject::Account | ReportSubject::Receivable => Operation::ReadAccounts,
         ReportSubject::Loan | ReportSubject::Decision => Operation::ReadLoans,
@@ -187,7 +188,7 @@ impl CommandContent<'_> {
                 let has_id =
                     |action: &MicrofinanceAction| action.new_loan_id().or(action.payment_id()).is_some();
                 matches!(order.act, AgreementAction::Receivable(_))
-                    || order.act.microfinance().is_some_and(has_id)
+                    || order.act.as_microfinance().is_some_and(has_id)
             }),
             Self::Product(_) | Self::DepositProduct(_) | Self::Change(_) => false,
         }
@@ -198,14 +199,14 @@ impl CommandContent<'_> {
         let moved = match self {
             Self::Records(kind::END_CHAINS, bytes) => {
                 let mut moved = vec![Vec::new(); self.event_count()];
-                for (index, amount) in moved_by_ends(bytes, facts) {
+                for (index, amount) in amounts_moved_by_chain_ends(bytes, facts) {
                     moved[index].push(amount);
                 }
                 return moved;
             }
-            Self::Records(number, bytes) => moved_by_records(*number, bytes, facts),
-            Self::Orders(orders) => moved_by_orders(orders, facts),
-            Self::Agreements(orders) => moved_by_agreements(orders, facts),
+            Self::Records(number, bytes) => amounts_moved_by_records(*number, bytes, facts),
+            Self::Orders(orders) => amounts_moved_by_loan_events(orders, facts),
+            Self::Agreements(orders) => amounts_moved_by_agreements(orders, facts),
             Self::Product(_) | Self::DepositProduct(_) | Self::Change(_) => Vec::new(),
         };
         moved.into_iter().map(|amount| vec![amount]).collect()
@@ -237,7 +238,7 @@ impl CommandContent<'_> {
     /// Returns the command's operation. With several events, that of the first.
     pub(crate) fn access_operation(&self) -> Operation {
         match self {
-            Self::Records(number, _) => records_operation(*number),
+            Self::Records(number, _) => operation_for_record_kind(*number),
             Self::Orders(orders) => {
                 orders.first().map_or(Operation::Repay, |order| classify_loan_event(&order.act).0)
             }
@@ -260,14 +261,14 @@ impl CommandContent<'_> {
             )
         };
         match self {
-            Self::Records(number, bytes) => authoriser.check_records(*number, bytes),
+            Self::Records(number, bytes) => authoriser.authorise_records(*number, bytes),
             Self::Orders(orders) => authoriser.check_loan_events(orders),
-            Self::Product(product) => authoriser.check_product(product),
+            Self::Product(product) => authoriser.authorise_product_activation(product),
             Self::DepositProduct(product) => {
                 let touched = EventAttributes { ledger: product.ledger.get(), ..EventAttributes::default() };
                 admit(Operation::PutProduct, Some(touched))
             }
-            Self::Agreements(orders) => authoriser.check_agreements(orders),
+            Self::Agreements(orders) => authoriser.authorise_agreements(orders),
             Self::Change(_) => admit(self.access_operation(), None),
         }
     }
@@ -277,7 +278,7 @@ impl CommandContent<'_> {
         match self {
             Self::Records(kind::CREATE_ACCOUNTS, bytes) => {
                 describe_first_events(iter_packed_records::<Account>(bytes), |account| {
-                    let limit = describe_limit(&account, || "no overdraft".to_owned());
+                    let limit = describe_overdraft_limit(&account, || "no overdraft".to_owned());
                     format!(
                         "account {} in {}, code {}, {limit}",
                         account.id,
@@ -300,7 +301,7 @@ impl CommandContent<'_> {
                         "account {} with {}{contra}, {}",
                         opening.account.id,
                         sum(balance),
-                        describe_limit(&opening.account, || format!(
+                        describe_overdraft_limit(&opening.account, || format!(
                             "overdraft {}",
                             sum(opening.limit.get())
                         ))
@@ -314,7 +315,11 @@ impl CommandContent<'_> {
             }
             Self::Records(kind::END_CHAINS, bytes) => {
                 describe_first_events(iter_packed_records::<ChainEnd>(bytes), |end| {
-                    format!("{} of all reservations made with {}", resolution_name(end.flags), end.pending_id)
+                    format!(
+                        "{} of all reservations made with {}",
+                        reservation_resolution_label(end.flags),
+                        end.pending_id
+                    )
                 })
             }
             Self::Records(_transfers, bytes) => {
@@ -322,7 +327,7 @@ impl CommandContent<'_> {
                     if transfer.flags.intersects(RESOLVING_FLAGS) {
                         return format!(
                             "{} of reservation {}",
-                            resolution_name(transfer.flags),
+                            reservation_resolution_label(transfer.flags),
                             transfer.pending_id
                         );
                     }
@@ -388,7 +393,7 @@ impl CommandContent<'_> {
 }
 
 /// Describes an account's overdraft limit.
-fn describe_limit(account: &Account, limited: impl FnOnce() -> String) -> String {
+fn describe_overdraft_limit(account: &Account, limited: impl FnOnce() -> String) -> String {
     if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
         limited()
     } else {
@@ -400,7 +405,7 @@ fn describe_limit(account: &Account, limited: impl FnOnce() -> String) -> String
 const RESOLVING_FLAGS: TransferFlags =
     TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
-fn resolution_name(flags: TransferFlags) -> &'static str {
+fn reservation_resolution_label(flags: TransferFlags) -> &'static str {
     if flags.contains(TransferFlags::POST_PENDING_TRANSFER) { "payment" } else { "release" }
 }
 

@@ -12,7 +12,7 @@
 
 use super::Directory;
 use super::change_authorisation::find_standing_instruction;
-use crate::command_subjects::{is_standing, needs_approval};
+use crate::command_subjects::{is_standing_instruction_file, needs_approval};
 use crate::shard::books::grants::NANOSECONDS_PER_DAY;
 use fen_access::day_sums::{DailyTotalKind, DailyTotals};
 use fen_access::shard_grants::RequesterAndApprover;
@@ -27,14 +27,14 @@ const DAILY_LIMIT_MESSAGE: &str = "so far on one of its days, with what else is 
      payment file, for approval by a second user";
 
 /// The part of its submitter's daily limit that a file uses once it is registered.
-pub(super) struct SubmittedFile {
+pub(super) struct FileDailyLimitUsage {
     person: Principal,
     day: i32,
     ledger: u32,
     amount: u128,
 }
 
-impl SubmittedFile {
+impl FileDailyLimitUsage {
     pub(super) fn add_to_daily_totals(&self, sums: &mut DailyTotals) {
         sums.add(&self.person, self.day, (self.ledger, DailyTotalKind::Paid), self.amount);
     }
@@ -95,7 +95,7 @@ impl SubmitterHistory<'_> {
 impl Directory {
     /// Returns the day to which limits apply: the business date or, before the first day-end, the date of the
     /// log time.
-    fn limit_day(&self, now: u64) -> BusinessDate {
+    fn date_for_daily_limits(&self, now: u64) -> BusinessDate {
         let by_clock = || i32::try_from(now / NANOSECONDS_PER_DAY).unwrap_or(i32::MAX);
         BusinessDate::new(self.closed_through.map_or_else(by_clock, |closed| closed.saturating_add(1)))
     }
@@ -108,7 +108,7 @@ impl Directory {
         command: &mut BatchOrder,
         (registry, files): (&Batches, &DailyTotals),
         now: u64,
-    ) -> Result<Option<SubmittedFile>, AccessDenial> {
+    ) -> Result<Option<FileDailyLimitUsage>, AccessDenial> {
         let requesters = RequesterAndApprover::parse(by);
         let is_enforced = self.access.enforcement_mode() == EnforcementMode::Closed
             && Behaviour::new(self.behaviour).enforces_daily_limits();
@@ -119,11 +119,13 @@ impl Directory {
             .get(&principal)
             .filter(|permissions| permissions.has_daily_limit());
         let Some(permissions) = permissions else { return Ok(None) };
-        let (person, today) = (self.access.person_of(&principal), self.limit_day(now));
+        let (person, today) = (self.access.person_of(&principal), self.date_for_daily_limits(now));
         let submitter = SubmitterHistory { person, registry, files, today };
         match command {
             BatchOrder::Enter(file)
-                if !file.needs_release && !is_standing(file) && registry.get(file.key).is_none() =>
+                if !file.needs_release
+                    && !is_standing_instruction_file(file)
+                    && registry.get(file.key).is_none() =>
             {
                 // A file in several currencies has no meaningful total.
                 let amount = if file.ledger.is_zero() { u128::MAX } else { file.sum.get() };
@@ -132,7 +134,7 @@ impl Directory {
                 file.needs_release =
                     needs_approval(permissions, file.ledger, amount, before.saturating_add(amount));
                 let (person, ledger) = (person.clone(), file.ledger.get());
-                let usage = SubmittedFile { person, day: today.get(), ledger, amount };
+                let usage = FileDailyLimitUsage { person, day: today.get(), ledger, amount };
                 Ok((!file.needs_release).then_some(usage))
             }
             // The registry handles incomplete and already known instructions.

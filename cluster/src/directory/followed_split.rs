@@ -57,12 +57,12 @@ impl SplitEvent {
 
 impl Directory {
     /// On a standby: applies a step of the primary's split.
-    pub(super) fn follow_split(&mut self, event: SplitEvent) {
+    pub(super) fn apply_primary_split_event(&mut self, event: SplitEvent) {
         match event {
-            SplitEvent::Release { group, parent } if group >= self.next_shard() => {
+            SplitEvent::Release { group, parent } if group >= self.next_shard_number() => {
                 self.expect_split(group, parent);
             }
-            SplitEvent::Open(group) => self.open_shard(group),
+            SplitEvent::Open(group) => self.activate_split_shard(group),
             SplitEvent::Done(group) => {
                 self.shard_split.take_if(|split| split.end.is_some() && split.shard.group == group);
                 self.given_up = self.given_up.max(group);
@@ -85,7 +85,7 @@ impl Directory {
         self.shard_split = Some(ShardSplit {
             shard,
             parent,
-            slots: self.moving_slots(parent),
+            slots: self.slots_to_split_off(parent),
             is_releasing: true,
             let_go_at: None,
             is_whole: false,
@@ -97,7 +97,7 @@ impl Directory {
     }
 
     /// On a standby: returns the shard of a split whose outcome the standby has not applied yet.
-    pub(crate) fn undecided_split(&self) -> Option<u32> {
+    pub(crate) fn undecided_split_shard(&self) -> Option<u32> {
         let split = self.shard_split.as_ref().filter(|split| split.end == Some(SplitOutcome::GivenUp))?;
         Some(split.shard.group)
     }
@@ -174,12 +174,15 @@ mod tests {
                 standby.copy_followed_shard(copy, 90).unwrap();
             }
             if let Some(event) = event {
-                standby.follow_split(event);
+                standby.apply_primary_split_event(event);
             }
-            undecided.push(standby.undecided_split().unwrap_or(0));
+            undecided.push(standby.undecided_split_shard().unwrap_or(0));
         }
         assert_eq!(undecided, [0, 3, 3, 0, 0, 4, 4, 0, 0, 0]);
-        assert_eq!((&standby.slots, standby.next_shard(), &standby.shard_split), (&primary.slots, 5, &None));
+        assert_eq!(
+            (&standby.slots, standby.next_shard_number(), &standby.shard_split),
+            (&primary.slots, 5, &None)
+        );
         assert_eq!(standby.shards[2].wanted, standby.shards[1].wanted);
     }
 }

@@ -182,7 +182,7 @@ impl DirectoryMachine {
     }
 
     fn load(&mut self, bytes: &[u8]) -> io::Result<()> {
-        let stored = parse_stored(bytes)?;
+        let stored = parse_stored_directory(bytes)?;
         let position = stored.term.zip(stored.index).map(|(term, index)| LogPosition { term, index });
         self.mark = SnapshotMark { position, membership: Bytes::from(stored.membership) };
         (self.applied, self.latest) = (position, stored.log_time);
@@ -243,25 +243,33 @@ impl DirectoryMachine {
         let (first, command) = entry_batch.body.split_first()?;
         let after_log_time = command.get(size_of::<u64>()..).unwrap_or_default();
         match *first {
-            FILE_REGISTRY_TAG => Some(self.apply_encoded(command, entry_batch.timestamp)),
-            FILE_REGISTRY_TIMED_TAG => Some(self.apply_encoded(after_log_time, entry_batch.timestamp)),
-            FILE_REGISTRY_REQUESTER_TAG => Some(self.apply_authorised(after_log_time, entry_batch.timestamp)),
+            FILE_REGISTRY_TAG => Some(self.apply_encoded_registry_command(command, entry_batch.timestamp)),
+            FILE_REGISTRY_TIMED_TAG => {
+                Some(self.apply_encoded_registry_command(after_log_time, entry_batch.timestamp))
+            }
+            FILE_REGISTRY_REQUESTER_TAG => {
+                Some(self.authorise_and_apply_command(after_log_time, entry_batch.timestamp))
+            }
             _change => None,
         }
     }
 
-    fn apply_encoded(&mut self, command: &[u8], timestamp: u64) -> io::Result<MachineResponse> {
+    fn apply_encoded_registry_command(
+        &mut self,
+        command: &[u8],
+        timestamp: u64,
+    ) -> io::Result<MachineResponse> {
         let command = BatchOrder::decode(command).map_err(newer_release_error)?;
-        Ok(MachineResponse(Bytes::from(self.apply_command(&command, timestamp).encode())))
+        Ok(MachineResponse(Bytes::from(self.apply_registry_command(&command, timestamp).encode())))
     }
 
-    fn apply_command(&mut self, command: &BatchOrder, timestamp: u64) -> BatchReply {
+    fn apply_registry_command(&mut self, command: &BatchOrder, timestamp: u64) -> BatchReply {
         self.clock = timestamp.max(self.clock + 1);
         self.batches.take(command, Timestamp::new(self.clock))
     }
 
     /// Authorises and executes a registry command that names its requester.
-    fn apply_authorised(&mut self, rest: &[u8], timestamp: u64) -> io::Result<MachineResponse> {
+    fn authorise_and_apply_command(&mut self, rest: &[u8], timestamp: u64) -> io::Result<MachineResponse> {
         let truncated = || newer_release_error("truncated registry command");
         let (length, rest) = rest.split_first().ok_or_else(truncated)?;
         let (requester, command) = rest.split_at_checked(usize::from(*length)).ok_or_else(truncated)?;
@@ -273,7 +281,7 @@ impl DirectoryMachine {
             .and_then(|()| self.directory.check_daily_limit(&requester, &mut command, submitted, now))
         {
             Ok(file) => {
-                let reply = self.apply_command(&command, timestamp);
+                let reply = self.apply_registry_command(&command, timestamp);
                 if let Some(file) = file.filter(|_| reply.outcome.status == BatchStatus::Created) {
                     file.add_to_daily_totals(&mut self.submitted);
                 }
@@ -298,7 +306,7 @@ pub(crate) struct DirectoryBackup(StoredDirectory);
 impl DirectoryBackup {
     /// Parses the output of [`DirectoryMachine::encode_for_backup`].
     pub(crate) fn read(bytes: &[u8]) -> io::Result<Self> {
-        parse_stored(bytes).map(Self)
+        parse_stored_directory(bytes).map(Self)
     }
 
     pub(crate) fn directory(&self) -> &Directory {
@@ -325,7 +333,7 @@ impl DirectoryBackup {
 
     /// Returns the last log entry included in this state and the latest log time up to it, or `None` if an
     /// earlier release took the backup.
-    pub(crate) fn log_position(&self) -> Option<(u64, u64)> {
+    pub(crate) fn last_index_and_log_time(&self) -> Option<(u64, u64)> {
         Some((self.0.index?, self.0.log_time))
     }
 
@@ -355,7 +363,7 @@ fn newer_release_error(error: impl std::fmt::Display) -> io::Error {
 }
 
 /// Parses the stored directory, provided that this release supports its version.
-fn parse_stored(bytes: &[u8]) -> io::Result<StoredDirectory> {
+fn parse_stored_directory(bytes: &[u8]) -> io::Result<StoredDirectory> {
     let stored: StoredDirectory = serde_json::from_slice(bytes).map_err(io::Error::other)?;
     if stored.directory.version > DIRECTORY_FORMAT_VERSION {
         return Err(io::Error::other(format!(
@@ -395,7 +403,7 @@ impl StateMachine for DirectoryMachine {
             self.published.send_replace(Arc::new(self.directory.clone()));
             return Ok(response);
         }
-        let rejected = self.directory.read_only_reason().filter(|_| change.is_followed());
+        let rejected = self.directory.read_only_reason().filter(|_| change.is_replicated_to_standby());
         let rejected = rejected.or_else(|| Some(self.apply_change_atomically(change).err()?.to_string()));
         if let Some(reason) = rejected {
             return Ok(MachineResponse(Bytes::from(reason)));
@@ -502,7 +510,7 @@ mod tests {
     }
 
     /// Returns enforced grants in which a submitter may move 3.00 a day without approval.
-    fn enforced_access() -> AccessControl {
+    fn sample_enforced_access_control() -> AccessControl {
         let (mut access, all) = (AccessControl::default(), Scope::default());
         let daily_limit = Scope { per_day: Some(300), ..Scope::default() };
         for (name, role, scope) in [
@@ -521,7 +529,7 @@ mod tests {
     }
 
     /// Applies a registry command on behalf of a principal and returns the response.
-    fn apply_as(
+    fn apply_as_principal(
         machine: &mut DirectoryMachine,
         requester: &str,
         command: &BatchOrder,
@@ -535,7 +543,8 @@ mod tests {
         let disk = Arc::new(MemoryDisk::new());
         let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new("d")).unwrap();
         let behaviour = Behaviour::FIFTH.get();
-        machine.directory = Directory { behaviour, access: enforced_access(), ..Directory::default() };
+        machine.directory =
+            Directory { behaviour, access: sample_enforced_access_control(), ..Directory::default() };
         machine
     }
 
@@ -552,7 +561,8 @@ mod tests {
                 submitted_by: "li".into(),
                 ..BatchFile::default()
             };
-            let response = apply_as(machine, "person/li", &BatchOrder::Enter(Box::new(file)), timestamp);
+            let response =
+                apply_as_principal(machine, "person/li", &BatchOrder::Enter(Box::new(file)), timestamp);
             BatchReply::decode(&response).unwrap().entry.unwrap().state
         };
         let states = [1, 2, 2, 3, 4].map(|key| submit(&mut machine, key, 100, 1));
@@ -594,8 +604,12 @@ mod tests {
                 given_by: "li".to_owned(),
                 cancelled_by: String::new(),
             };
-            let response =
-                apply_as(&mut machine, "person/li", &BatchOrder::Instruct(Box::new(instruction)), 1);
+            let response = apply_as_principal(
+                &mut machine,
+                "person/li",
+                &BatchOrder::Instruct(Box::new(instruction)),
+                1,
+            );
             parse_rejection(&response).map_or_else(
                 || BatchReply::decode(&response).unwrap().outcome.status.name().to_owned(),
                 |rejection| rejection.split(':').nth(1).unwrap().trim().to_owned(),

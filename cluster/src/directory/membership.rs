@@ -30,7 +30,7 @@ impl Directory {
             return Ok(());
         }
         self.add_new_node(node, entry)?;
-        self.narrow_hold();
+        self.narrow_hold_to_placed_groups();
         if self.keepers.len() < DIRECTORY_VOTERS {
             self.keepers.push(node);
         }

@@ -117,7 +117,7 @@ impl fmt::Display for PlannedMove {
 }
 
 /// A possible replica move and its effect.
-struct ReplicaOption {
+struct ReplicaMoveCandidate {
     planned: PlannedMove,
     /// The decrease in the number of pairs of the shard's replicas that share a zone.
     zone_gain: usize,
@@ -140,12 +140,13 @@ impl ClusterPlacement {
 
     /// Returns the replacement of a lost replica in one of the selected shards.
     pub(crate) fn next_repair(&self, is_selected: impl Fn(u32) -> bool) -> Option<PlannedMove> {
-        let has_quorum = |shard: &PlacedShard| self.responsive_replicas(shard) * 2 > shard.replicas.len();
+        let has_quorum =
+            |shard: &PlacedShard| self.responsive_replica_count(shard) * 2 > shard.replicas.len();
         let is_source = |shard: &PlacedShard, node| {
             self.node_state(node) == NodeState::Lost && is_selected(shard.group) && has_quorum(shard)
         };
         let best = self
-            .replica_options(is_source)
+            .replica_move_candidates(is_source)
             .min_by_key(|option| (Reverse(option.zone_gain), option.target_load))?;
         Some(PlannedMove { reason: MovePurpose::LostNode, ..best.planned })
     }
@@ -188,7 +189,7 @@ impl ClusterPlacement {
         self.nodes.values().any(|node| node.zone.is_some())
     }
 
-    fn responsive_replicas(&self, shard: &PlacedShard) -> usize {
+    fn responsive_replica_count(&self, shard: &PlacedShard) -> usize {
         shard.replicas.iter().filter(|node| self.node_state(**node).is_responsive()).count()
     }
 
@@ -198,9 +199,9 @@ impl ClusterPlacement {
         }
         // A shard that has lost a replica is left alone: a membership change would add to its risk.
         let is_source = |shard: &PlacedShard, _node| {
-            !shard.is_pinned && self.responsive_replicas(shard) == shard.replicas.len()
+            !shard.is_pinned && self.responsive_replica_count(shard) == shard.replicas.len()
         };
-        self.replica_options(is_source)
+        self.replica_move_candidates(is_source)
             .filter(|option| option.zone_gain > 0 || option.source_load > option.target_load + 1)
             .min_by_key(|option| {
                 let load = (option.target_load, Reverse(option.source_load));
@@ -210,10 +211,10 @@ impl ClusterPlacement {
     }
 
     /// Returns all moves of the selected replicas that do not crowd a shard into fewer zones.
-    fn replica_options(
+    fn replica_move_candidates(
         &self,
         is_source: impl Fn(&PlacedShard, u64) -> bool,
-    ) -> impl Iterator<Item = ReplicaOption> {
+    ) -> impl Iterator<Item = ReplicaMoveCandidate> {
         let (loads, has_zones) = (self.replica_counts(), self.has_zones());
         let is_target = |node: &PlacedNode| node.state == NodeState::Up && node.zone.is_some() == has_zones;
         let targets = self.nodes.iter().filter(|(_, node)| is_target(node));
@@ -228,7 +229,7 @@ impl ClusterPlacement {
             let option = |(to, zone, target_load): &(u64, Option<&str>, usize)| {
                 let zone_gain = source_sharing.checked_sub(sharing(*zone))?;
                 let reason = if zone_gain > 0 { MovePurpose::Zones } else { MovePurpose::Replicas };
-                Some(ReplicaOption {
+                Some(ReplicaMoveCandidate {
                     planned: PlannedMove { group: shard.group, from, to: *to, reason },
                     zone_gain,
                     source_load,

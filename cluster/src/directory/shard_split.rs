@@ -21,14 +21,19 @@ impl ShardSplit {
 
 impl Directory {
     /// Returns the split that creates this shard, if the shard is not serving yet.
-    pub(super) fn shard_split_of(&mut self, group: u32) -> Option<&mut ShardSplit> {
+    pub(super) fn active_split_mut(&mut self, group: u32) -> Option<&mut ShardSplit> {
         self.shard_split
             .as_mut()
             .filter(|shard_split| shard_split.end.is_none() && shard_split.shard.group == group)
     }
 
     /// Starts a split, in which a new shard takes over the upper half of an existing shard's slots.
-    pub(super) fn add_shard(&mut self, group: u32, nodes: Vec<u64>, from: u32) -> Result<(), ChangeError> {
+    pub(super) fn start_shard_split(
+        &mut self,
+        group: u32,
+        nodes: Vec<u64>,
+        from: u32,
+    ) -> Result<(), ChangeError> {
         if self
             .all_shard_entries()
             .any(|shard| shard.group == group && shard.is_copy && shard.founders == nodes)
@@ -42,7 +47,7 @@ impl Directory {
             }
             return Err(ChangeError::SplitInProgress { group: shard_split.shard.group });
         }
-        let next = self.next_shard();
+        let next = self.next_shard_number();
         if group != next || next > SHARDS_MAX {
             return Err(ChangeError::InvalidShardNumber { next });
         }
@@ -58,7 +63,7 @@ impl Directory {
             0 => self.shards.iter().rev().max_by_key(slots).map_or(0, |shard| shard.group),
             from => from,
         };
-        let slots = self.moving_slots(parent);
+        let slots = self.slots_to_split_off(parent);
         if slots.is_empty() {
             return Err(ChangeError::NotSplittable { parent });
         }
@@ -91,14 +96,14 @@ impl Directory {
     }
 
     /// Returns the slots that a split takes from a shard: the upper half.
-    pub(super) fn moving_slots(&self, parent: u32) -> Vec<u16> {
+    pub(super) fn slots_to_split_off(&self, parent: u32) -> Vec<u16> {
         let mut slots: Vec<u16> = self.slots_of_shard(parent).collect();
         slots.split_off(slots.len().div_ceil(2))
     }
 
     /// Adds the new shard to the list of shards and assigns its slots.
-    pub(super) fn open_shard(&mut self, group: u32) {
-        let Some(shard_split) = self.shard_split_of(group) else { return };
+    pub(super) fn activate_split_shard(&mut self, group: u32) {
+        let Some(shard_split) = self.active_split_mut(group) else { return };
         shard_split.end = Some(SplitOutcome::Open);
         let (mut shard, parent, moved) =
             (shard_split.shard.clone(), shard_split.parent, shard_split.slots.clone());

@@ -68,7 +68,7 @@ impl Standby {
     }
 
     /// Whether a promotion is approved; with `accept_data_loss`, one that may lose data.
-    pub(crate) fn is_promoted(&self, accept_data_loss: bool) -> bool {
+    pub(crate) fn is_promotion_approved(&self, accept_data_loss: bool) -> bool {
         self.promoted_at.is_some() && (self.accepts_data_loss || !accept_data_loss)
     }
 }
@@ -192,7 +192,7 @@ impl Directory {
     }
 
     /// Applies a two-site change.
-    pub(super) fn change_site(&mut self, change: SiteChange) -> Result<(), ChangeError> {
+    pub(super) fn apply_site_change(&mut self, change: SiteChange) -> Result<(), ChangeError> {
         match change {
             SiteChange::Followed { .. } => Err(ChangeError::ReplicationOnPrimary),
             SiteChange::CopyShard { copy, own_index } => self.copy_followed_shard(copy, own_index),
@@ -228,7 +228,7 @@ impl Directory {
     ) -> Result<(), ChangeError> {
         let is_enforced = self.access.enforcement_mode() == EnforcementMode::Closed;
         let standby = self.standby.as_mut().ok_or(ChangeError::PromotionOfPrimary)?;
-        if standby.is_promoted(accept_data_loss) {
+        if standby.is_promotion_approved(accept_data_loss) {
             return Ok(());
         }
         let mut is_loss_approved = accept_data_loss;
@@ -292,9 +292,9 @@ mod tests {
     fn promotion_needs_two_users_only_when_grants_are_enforced() {
         let mut open = sample_standby_directory();
         assert!(open.read_only_reason().unwrap().contains("is a standby"));
-        open.change_site(SiteChange::Promote { by: None, at: 5, accept_data_loss: false }).unwrap();
+        open.apply_site_change(SiteChange::Promote { by: None, at: 5, accept_data_loss: false }).unwrap();
         assert!(open.read_only_reason().unwrap().contains("taking over"));
-        open.change_site(SiteChange::TakenOver {
+        open.apply_site_change(SiteChange::TakenOver {
             feed: "1:1.1.1".into(),
             fence_fault: String::new(),
             stopped_at: None,
@@ -326,7 +326,7 @@ mod tests {
         }
         closed.access.apply_change(AccessChange::Close { by: principal("chen"), at: 2 }).unwrap();
         let request_promotion = |directory: &mut Directory, name: &str, at| {
-            directory.change_site(SiteChange::Promote {
+            directory.apply_site_change(SiteChange::Promote {
                 by: Some(principal(name)),
                 at,
                 accept_data_loss: false,
@@ -346,7 +346,7 @@ mod tests {
 
         for (name, is_approved) in [("li", false), ("li", false), ("wang", true)] {
             let (by, at) = (Some(principal(name)), 10 + PROMOTION_REQUEST_TTL_MS);
-            closed.change_site(SiteChange::Promote { by, at, accept_data_loss: true }).unwrap();
+            closed.apply_site_change(SiteChange::Promote { by, at, accept_data_loss: true }).unwrap();
             assert_eq!(closed.standby.as_ref().unwrap().accepts_data_loss, is_approved, "after {name}");
         }
     }
@@ -355,10 +355,10 @@ mod tests {
     fn fence_is_permanent_and_the_highest_term_wins() {
         let mut directory = sample_standby_directory();
         let fence = |site: &str, term| SiteChange::Fence(SiteFence { site: site.into(), term });
-        assert!(matches!(directory.change_site(fence("south", 1)), Err(ChangeError::FenceOnStandby)));
+        assert!(matches!(directory.apply_site_change(fence("south", 1)), Err(ChangeError::FenceOnStandby)));
         directory.standby = None;
         for (site, term) in [("", 0), ("south", 2), ("east", 1)] {
-            directory.change_site(fence(site, term)).unwrap();
+            directory.apply_site_change(fence(site, term)).unwrap();
         }
         assert!(directory.read_only_reason().unwrap().contains("site south takes its place"));
     }

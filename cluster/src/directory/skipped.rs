@@ -69,7 +69,7 @@ impl Directory {
     }
 
     /// Records that a replica has stopped at a command.
-    pub(super) fn command_failed(
+    pub(super) fn record_command_failure(
         &mut self,
         group: u32,
         node: u64,

@@ -77,7 +77,7 @@ impl Directory {
         let finished = self.shard_split.take_if(|split| split.end.is_some() && split.shard.group == group);
         if let Some(split) = finished.filter(|split| !split.restart_on.is_empty()) {
             // If one of the nodes has been removed meanwhile, the split stays aborted.
-            let _rejected = self.add_shard(self.next_shard(), split.restart_on, split.parent);
+            let _rejected = self.start_shard_split(self.next_shard_number(), split.restart_on, split.parent);
         }
     }
 }
@@ -110,7 +110,7 @@ mod tests {
         assert!(!cancelled.shard_split.as_ref().unwrap().is_whole);
         cancelled.finish_split(2);
         cancelled.change_split(2, SplitChange::Cancel).expect("a retry succeeds");
-        assert_eq!((cancelled.all_shard_entries().count(), cancelled.next_shard()), (1, 3));
+        assert_eq!((cancelled.all_shard_entries().count(), cancelled.next_shard_number()), (1, 3));
 
         let mut whole = directory_during_split();
         whole.apply_change(DirectoryChange::ReplicasReady { group: 2 }).unwrap();

@@ -18,12 +18,12 @@ use fen_api::records::RECORD_BYTES;
 
 const WORD_BYTES: usize = 8;
 const RECORD_WORDS: usize = RECORD_BYTES / WORD_BYTES;
-const HEADER_BYTES: usize = RECORD_BYTES + RECORD_WORDS;
+const COMPRESSED_HEADER_BYTES: usize = RECORD_BYTES + RECORD_WORDS;
 /// Smaller bodies fit into one disk block and a few packets anyway.
-const RECORDS_MIN: usize = 32;
+const COMPRESSIBLE_RECORDS_MIN: usize = 32;
 
 type Record = [u8; RECORD_BYTES];
-type Words = [u64; RECORD_WORDS];
+type RecordWords = [u64; RECORD_WORDS];
 
 /// The bytes of one word that differ between records.
 #[derive(Clone, Copy)]
@@ -57,9 +57,9 @@ impl RecordLayout {
         Some(layout)
     }
 
-    fn compressed_bytes(&self, original_bytes: usize) -> usize {
+    fn compressed_size_bytes(&self, original_bytes: usize) -> usize {
         let (records, remainder) = (original_bytes / RECORD_BYTES, original_bytes % RECORD_BYTES);
-        HEADER_BYTES + records * self.record_bytes + remainder + WORD_BYTES
+        COMPRESSED_HEADER_BYTES + records * self.record_bytes + remainder + WORD_BYTES
     }
 }
 
@@ -68,13 +68,13 @@ fn word_at(record: &Record, word: usize) -> u64 {
     u64::from_le_bytes(record.as_chunks().0[word % RECORD_WORDS])
 }
 
-fn words_of(record: &Record) -> Words {
+fn words_of(record: &Record) -> RecordWords {
     std::array::from_fn(|word| word_at(record, word))
 }
 
 /// Returns, for each word, the range of bytes in which a record differs from the first.
-fn varying_ranges(first: &Words, records: &[Record]) -> [u8; RECORD_WORDS] {
-    let mut differences: Words = [0; RECORD_WORDS];
+fn varying_ranges(first: &RecordWords, records: &[Record]) -> [u8; RECORD_WORDS] {
+    let mut differences: RecordWords = [0; RECORD_WORDS];
     for record in records {
         for (word, difference) in differences.iter_mut().enumerate() {
             *difference |= word_at(record, word) ^ first[word];
@@ -89,13 +89,13 @@ fn varying_ranges(first: &Words, records: &[Record]) -> [u8; RECORD_WORDS] {
 /// Appends the compressed body and returns `true`, unless that would save less than a quarter.
 pub(super) fn append_compressed(body: &[u8], out: &mut BytesMut) -> bool {
     let (records, remainder) = body.as_chunks::<RECORD_BYTES>();
-    if records.len() < RECORDS_MIN {
+    if records.len() < COMPRESSIBLE_RECORDS_MIN {
         return false;
     }
     let first = words_of(&records[0]);
     let ranges = varying_ranges(&first, records);
     let layout = RecordLayout::decode(&ranges).expect("a range of differing bytes is within its word");
-    let compressed_bytes = layout.compressed_bytes(body.len());
+    let compressed_bytes = layout.compressed_size_bytes(body.len());
     if compressed_bytes > body.len() / 4 * 3 {
         return false;
     }
@@ -122,7 +122,7 @@ pub(super) fn decompress(compressed: &[u8], original_bytes: usize) -> Option<Vec
     let (first, rest) = compressed.split_first_chunk::<RECORD_BYTES>()?;
     let (ranges, mut rest) = rest.split_first_chunk::<RECORD_WORDS>()?;
     let layout = RecordLayout::decode(ranges)?;
-    if layout.compressed_bytes(original_bytes) != compressed.len() {
+    if layout.compressed_size_bytes(original_bytes) != compressed.len() {
         return None;
     }
     let (first_words, mut body) = (words_of(first), Vec::with_capacity(original_bytes));
@@ -146,17 +146,17 @@ mod tests {
     use super::*;
     use fen_book::slots::hash_of;
 
-    fn random(seed: usize) -> usize {
+    fn pseudo_random_from_seed(seed: usize) -> usize {
         hash_of(seed as u128) as usize
     }
 
     /// Returns records in which a random set of byte positions varies.
     fn sample_body(seed: usize) -> Vec<u8> {
-        let length = (RECORDS_MIN + seed % 9) * RECORD_BYTES + seed % 3 * 47;
+        let length = (COMPRESSIBLE_RECORDS_MIN + seed % 9) * RECORD_BYTES + seed % 3 * 47;
         let byte = |index: usize| {
             let column = seed << 8 | (index % RECORD_BYTES);
-            let varies = random(column) % 64 < seed % 40;
-            random(if varies { column << 16 | index } else { !column }).to_le_bytes()[0]
+            let varies = pseudo_random_from_seed(column) % 64 < seed % 40;
+            pseudo_random_from_seed(if varies { column << 16 | index } else { !column }).to_le_bytes()[0]
         };
         (0..length).map(byte).collect()
     }
@@ -181,11 +181,11 @@ mod tests {
     /// Logs and archives hold this format.
     #[test]
     fn format_is_stable() {
-        let mut body = vec![7; RECORDS_MIN * RECORD_BYTES + 1];
+        let mut body = vec![7; COMPRESSIBLE_RECORDS_MIN * RECORD_BYTES + 1];
         (body[RECORD_BYTES + 9], body[RECORD_BYTES + 11]) = (6, 4);
         let mut expected = vec![7; RECORD_BYTES];
         expected.extend([0, 0x13].into_iter().chain([0; 14]));
-        expected.extend([0, 0, 0, 1, 0, 3].into_iter().chain([0; 3 * (RECORDS_MIN - 2)]));
+        expected.extend([0, 0, 0, 1, 0, 3].into_iter().chain([0; 3 * (COMPRESSIBLE_RECORDS_MIN - 2)]));
         expected.extend([7].into_iter().chain([0; 8]));
         let mut out = BytesMut::new();
         assert!(append_compressed(&body, &mut out));
@@ -202,7 +202,7 @@ mod tests {
         assert_eq!(decompress(&out, body.len() + 1), None);
         for range in 0..=u8::MAX {
             let mut changed = out.clone();
-            changed[HEADER_BYTES - 1] = range;
+            changed[COMPRESSED_HEADER_BYTES - 1] = range;
             assert!(decompress(&changed, body.len()).is_none_or(|other| other.len() == body.len()));
         }
     }

@@ -8,7 +8,7 @@ mod requests;
 use super::event_outcomes::EventOutcomes;
 use super::{CallContext, Gateway};
 use crate::clock::ProposalClock as _;
-use crate::command_subjects::{is_standing, payment_file_operation};
+use crate::command_subjects::{is_standing_instruction_file, payment_file_operation};
 use crate::directory::command_content::{CommandContent, GatewayFacts};
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE};
 use crate::error::ServeError;
@@ -30,7 +30,7 @@ const MERGED_BATCH_REJECTION: &str =
 
 /// Whether a client may merge this caller's calls. A daily limit is charged per request, so a call that is
 /// sent first in a merged batch and then alone would be charged twice.
-pub(super) fn may_merge(directory: &Directory, caller: &Caller) -> bool {
+pub(super) fn may_merge_calls(directory: &Directory, caller: &Caller) -> bool {
     let permissions =
         caller.principal.as_ref().and_then(|principal| directory.access.permission_table().get(principal));
     !permissions.is_some_and(EffectivePermissions::has_daily_limit)
@@ -80,7 +80,7 @@ impl Gateway {
     }
 
     /// Authorises an operation for the current task's caller, if the request came from outside.
-    pub(super) fn authorize_current(&self, operation: Operation) -> Result<(), ServeError> {
+    pub(super) fn authorize_current_caller(&self, operation: Operation) -> Result<(), ServeError> {
         Caller::current().map_or(Ok(()), |caller| self.authorize_operation(&caller, operation))
     }
 
@@ -116,7 +116,7 @@ impl Gateway {
             caller.record_operation(operation, String::new);
             return Ok(());
         }
-        if caller.is_merged && !may_merge(&directory, &caller) {
+        if caller.is_merged && !may_merge_calls(&directory, &caller) {
             return Err(forbidden_error(MERGED_BATCH_REJECTION));
         }
         // Transfers by programs are only recorded in the ledger; those by people are also described in the
@@ -254,7 +254,7 @@ impl Gateway {
             .submit_directory_change(&DirectoryChange::Access(Box::new(change)), call.deadline)
             .await?;
         // Refresh, so that the next call to this node is authorised against the change.
-        self.context.router.latest_directory(call.deadline).await.map(|_| ())
+        self.context.router.read_latest_directory(call.deadline).await.map(|_| ())
     }
 
     /// Requires a retry if the grants have changed since the caller was authorised. Used for commands that
@@ -267,13 +267,13 @@ impl Gateway {
         else {
             return Ok(());
         };
-        let current = router.latest_directory(call.deadline).await?.access.grants_version();
+        let current = router.read_latest_directory(call.deadline).await?.access.grants_version();
         if current > recorded.grants_version() { Err(ServeError::Busy) } else { Ok(()) }
     }
 
     /// Waits until every shard enforces the current grants, so that a revoked role is revoked everywhere.
-    pub(super) async fn wait_for_grants(&self, call: &CallContext) -> Result<(), ServeError> {
-        let directory = self.context.router.latest_directory(call.deadline).await?;
+    pub(super) async fn wait_for_grants_on_all_shards(&self, call: &CallContext) -> Result<(), ServeError> {
+        let directory = self.context.router.read_latest_directory(call.deadline).await?;
         let version = directory.access.grants_version();
         if directory.behaviour < GRANTS_SINCE {
             return Ok(());
@@ -305,7 +305,7 @@ impl Gateway {
         // The cluster directory checks this too, but a large request would not fit in its log.
         proposal.check_size().map_err(ServeError::rejected)?;
         self.change_access(AccessChange::Propose(proposal.clone()), call).await?;
-        let directory = self.context.router.latest_directory(call.deadline).await?;
+        let directory = self.context.router.read_latest_directory(call.deadline).await?;
         let id = directory.access.proposals().find_pending_duplicate(&proposal).map(|proposal| proposal.id);
         let id =
             id.ok_or_else(|| ServeError::Unavailable("the proposal was decided in the meantime".to_owned()))?;
@@ -320,7 +320,7 @@ impl Gateway {
     /// caller's.
     pub(super) fn authorize_batch_command(&self, mut command: BatchOrder) -> Result<BatchOrder, ServeError> {
         Self::set_audit_subject(|| describe_batch_command(&command));
-        self.authorize_current(payment_file_operation(&command))?;
+        self.authorize_current_caller(payment_file_operation(&command))?;
         let directory = self.context.router.directory();
         let (Some(caller), EnforcementMode::Watched | EnforcementMode::Closed) =
             (Caller::current(), directory.access.enforcement_mode())
@@ -330,7 +330,7 @@ impl Gateway {
         let Some(principal) = &caller.principal else { return Ok(command) };
         let actor_name = match &mut command {
             // The standing instructions were authorised when they were created.
-            BatchOrder::Enter(file) if is_standing(file) => return Ok(command),
+            BatchOrder::Enter(file) if is_standing_instruction_file(file) => return Ok(command),
             BatchOrder::Enter(file) => &mut file.submitted_by,
             BatchOrder::Release { by, .. }
             | BatchOrder::Cancel { by, .. }

@@ -12,7 +12,7 @@
 //!
 //! Internal operations, which have no caller, are not authorised.
 
-use super::access::may_merge;
+use super::access::may_merge_calls;
 use super::call_operations::{self, CallAccess};
 use super::outcome::call_outcome_label;
 use super::{Gateway, rest, sites};
@@ -128,7 +128,7 @@ pub(crate) fn authenticate_caller(
 
 /// Returns the reason that the caller gave for the request, if any. Some HTTP libraries send only ASCII, so
 /// it may be percent-encoded as in RFC 8187.
-fn reason_header(headers: &HeaderMap) -> String {
+fn parse_reason_header(headers: &HeaderMap) -> String {
     let reason = headers.get(REASON_KEY).and_then(|reason| std::str::from_utf8(reason.as_bytes()).ok());
     let reason = reason.unwrap_or_default().trim();
     match reason.strip_prefix("UTF-8''") {
@@ -182,8 +182,9 @@ pub(crate) async fn authorise_and_forward_call(
     }
     let caller = match authenticated {
         Ok(caller) => {
-            let caller =
-                caller.named_in_log(known_grants_version(&directory)).with_reason(reason_header(headers));
+            let caller = caller
+                .with_logged_identity(known_grants_version(&directory))
+                .with_reason(parse_reason_header(headers));
             Arc::new(caller.with_merged_batch(headers.contains_key(MERGED_KEY)))
         }
         Err(error) => {
@@ -198,18 +199,18 @@ pub(crate) async fn authorise_and_forward_call(
     let decision = match named_call {
         CallAccess::Operation(operation) => gateway.authorize_operation(&caller, operation),
         CallAccess::Unknown if mode == EnforcementMode::Closed => {
-            return rest::not_found(headers.clone()).await;
+            return rest::handle_unknown_path(headers.clone()).await;
         }
         CallAccess::Unrestricted | CallAccess::ByContent | CallAccess::Unknown => Ok(()),
     };
     let decision = decision.map_err(|error| error.to_string());
     let mut response =
-        match decision.and_then(|()| sites::rejection_reason(&context, &call).map_or(Ok(()), Err)) {
+        match decision.and_then(|()| sites::site_rejection_reason(&context, &call).map_or(Ok(()), Err)) {
             Ok(()) => caller.clone().run_in_scope(next.run(request)).await,
             Err(reason) => rejection_response(headers, StatusCode::FORBIDDEN, &reason),
         };
-    sites::add_staleness(&context, &mut response);
-    if may_merge(&directory, &caller) {
+    sites::add_standby_lag_to_staleness(&context, &mut response);
+    if may_merge_calls(&directory, &caller) {
         response.headers_mut().insert(ACCEPTS_MERGED_KEY, HeaderValue::from(directory.shards.len()));
     }
     if caller.was_retried() {
@@ -231,7 +232,7 @@ mod tests {
         for (header, reason) in [("100%25 paid", "100%25 paid"), ("UTF-8''%E5%88%86%0A100%25", "分 100%")] {
             let mut headers = HeaderMap::new();
             headers.insert(REASON_KEY, HeaderValue::from_static(header));
-            assert_eq!(reason_header(&headers), reason);
+            assert_eq!(parse_reason_header(&headers), reason);
         }
     }
 }

@@ -1,17 +1,17 @@
 //! Deposit products and account agreements. Like loan products, deposit products go through the cluster
 //! directory so that shards added later have them too. Everything else goes to the account's shard.
 
-use super::locate::{locates_by_home, split_at_id_conflicts};
+use super::locate::{should_locate_by_home_shard, split_at_id_conflicts};
 use super::microfinance::may_involve_other_shards;
 use super::receivables::is_sale;
-use super::{CallContext, Gateway, malformed_response, not_bootstrapped};
+use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
 use crate::peer_request::ShardQuery;
 use crate::shard::kind;
 use crate::shard::new_ids::{
-    IdKind, confirmed_receivable, created_by_agreement, created_by_decided_loan, recorded_decision,
+    IdKind, confirmed_receivable_id, created_by_decided_loan, id_created_by_agreement, recorded_decision_id,
 };
 use data_encoding::HEXLOWER;
 use fen_api::wire;
@@ -65,7 +65,7 @@ impl Gateway {
                 Ok(vec![self.put_deposit_product(&product, call).await?])
             }
             AgreementCommand::Orders(operations) => self.apply_agreements(operations, call).await,
-            AgreementCommand::Lend(loans) => self.disburse_decided(loans, call).await,
+            AgreementCommand::Lend(loans) => self.disburse_loans_with_decisions(loans, call).await,
         }
     }
 
@@ -80,7 +80,7 @@ impl Gateway {
         } else {
             Behaviour::THIRD
         };
-        let directory = self.directory_supporting(required, call).await?;
+        let directory = self.directory_supporting_behaviour(required, call).await?;
         if let Some(status) = product.first_contradiction() {
             return Ok(status_to_wire_result(status));
         }
@@ -111,17 +111,19 @@ impl Gateway {
         operations: Vec<AgreementOrder>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let directory = self.directory_supporting(Behaviour::THIRD, call).await?;
-        self.require_microfinance(&operations, call).await?;
+        let directory = self.directory_supporting_behaviour(Behaviour::THIRD, call).await?;
+        self.check_microfinance_supported(&operations, call).await?;
         if operations.iter().any(|operation| matches!(operation.act, AgreementAction::Collections(_))) {
-            self.directory_supporting(Behaviour::since(Behaviour::supports_collections), call).await?;
+            self.directory_supporting_behaviour(Behaviour::since(Behaviour::supports_collections), call)
+                .await?;
         }
-        let operations = self.resolve_holders(&directory, operations, call).await?;
+        let operations = self.resolve_debtors_and_holders(&directory, operations, call).await?;
         let content = CommandContent::Agreements(&operations);
-        self.authorize_and_run(content, call, || self.apply_in_runs(&directory, &operations, call)).await
+        self.authorize_and_run(content, call, || self.apply_agreements_in_runs(&directory, &operations, call))
+            .await
     }
 
-    async fn apply_in_runs(
+    async fn apply_agreements_in_runs(
         &self,
         directory: &Directory,
         operations: &[AgreementOrder],
@@ -129,7 +131,7 @@ impl Gateway {
     ) -> Result<Vec<wire::Result>, ServeError> {
         let is_sharded = directory.shards.len() > 1;
         let runs = if is_sharded {
-            split_at_id_conflicts(operations, created_by_agreement)
+            split_at_id_conflicts(operations, id_created_by_agreement)
         } else {
             vec![operations]
         };
@@ -165,7 +167,7 @@ impl Gateway {
         let mut results = self.apply_authorized_agreements(directory, vec![operation.clone()], call).await?;
         let result = results.pop().ok_or_else(malformed_response)?;
         if [Status::Created, Status::Exists].iter().any(|status| status.name() == result.name) {
-            self.update_parties(operation, call).await?;
+            self.deliver_messages_to_parties(operation, call).await?;
         }
         Ok(result)
     }
@@ -182,8 +184,8 @@ impl Gateway {
         let mut rejections = self.rejections_by_parties(directory, &operations, call).await?;
         let closing = self.closures_with_receivables(directory, &operations, call).await?;
         rejections.extend(closing.into_iter().map(|index| (index, Status::CustomerHasAReceivable)));
-        rejections.extend(self.duplicate_decisions(directory, &operations, call).await?);
-        rejections.extend(self.microfinance_rejections(directory, &operations, call).await?);
+        rejections.extend(self.duplicate_decision_rejections(directory, &operations, call).await?);
+        rejections.extend(self.duplicate_loan_id_rejections(directory, &operations, call).await?);
         if !rejections.is_empty() {
             let results = Box::pin(self.apply_authorized_agreements(
                 directory,
@@ -198,12 +200,12 @@ impl Gateway {
         let dates = operations.iter().filter(opens).map(|operation| operation.effective_on);
         self.open_first_day(directory, dates.into_iter().find(|on| *on != BusinessDate::default()), call)
             .await?;
-        let confirmed = self.existing_debtors(directory, &operations, call).await?;
+        let confirmed = self.debtors_of_existing_receivables(directory, &operations, call).await?;
         let route = |operation: AgreementOrder| {
             // Route to the shard that already has a receivable with this id, so that it reports the duplicate
             // even if the debtor differs.
             let existing_account =
-                confirmed_receivable(&operation).and_then(|id| confirmed.get(&id).copied());
+                confirmed_receivable_id(&operation).and_then(|id| confirmed.get(&id).copied());
             Ok((shard_for_agreement(directory, existing_account.unwrap_or(operation.account_id))?, operation))
         };
         let operations = operations.into_iter().map(route).collect::<Result<Vec<_>, ServeError>>()?;
@@ -226,12 +228,12 @@ impl Gateway {
     }
 
     /// Disburses loans together with their credit decisions. A single shard command does both.
-    async fn disburse_decided(
+    async fn disburse_loans_with_decisions(
         &self,
         loans: Vec<DecidedLoan>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let directory = self.directory_supporting(Behaviour::FOURTH, call).await?;
+        let directory = self.directory_supporting_behaviour(Behaviour::FOURTH, call).await?;
         let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
         let operations: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
         self.authorise_command(CommandContent::Agreements(&decisions), call).await?;
@@ -258,7 +260,7 @@ impl Gateway {
         for run in runs {
             let decisions: Vec<AgreementOrder> = run.iter().map(DecidedLoan::recorded).collect();
             let operations: Vec<LoanOrder> = run.iter().map(|loan| loan.order.clone()).collect();
-            let mut rejections = self.duplicate_decisions(directory, &decisions, call).await?;
+            let mut rejections = self.duplicate_decision_rejections(directory, &decisions, call).await?;
             let shards = self.check_and_route_loan_orders(&operations, call).await?;
             for (index, (group, decision)) in shards.iter().zip(decisions).enumerate() {
                 // The loan exists on another customer's shard, which must not store this customer's decision.
@@ -280,7 +282,7 @@ impl Gateway {
 
     /// Rejects decisions whose id exists on a shard other than their customer's. Decision ids are unique
     /// across all shards.
-    async fn duplicate_decisions(
+    async fn duplicate_decision_rejections(
         &self,
         directory: &Directory,
         operations: &[AgreementOrder],
@@ -289,13 +291,13 @@ impl Gateway {
         let decided = operations
             .iter()
             .enumerate()
-            .filter_map(|(position, operation)| Some((position, recorded_decision(operation)?)));
+            .filter_map(|(position, operation)| Some((position, recorded_decision_id(operation)?)));
         let (indexes, ids): (Vec<usize>, Vec<u128>) = decided.unzip();
         let mut rejections = RejectionsByIndex::new();
         if ids.is_empty() || directory.shards.len() < 2 {
             return Ok(rejections);
         }
-        if locates_by_home(directory) {
+        if should_locate_by_home_shard(directory) {
             let wanted = ids.iter().map(|id| (*id, None)).collect();
             let shards =
                 self.locate_owning_shards(directory, IdKind::Decision, wanted, &call.leaders_only()).await?;
@@ -309,7 +311,8 @@ impl Gateway {
             return Ok(rejections);
         }
         let query = ShardQuery::Report(wire::Command { json: Report::Decisions(ids).to_request_line() });
-        let found = self.query_all_as::<wire::LoanDocuments>(&query, &call.leaders_only()).await?;
+        let found =
+            self.query_all_shards_and_decode::<wire::LoanDocuments>(&query, &call.leaders_only()).await?;
         for (index, position) in indexes.into_iter().enumerate() {
             let has_decision =
                 |part: &wire::LoanDocuments| part.found.get(index).is_some_and(|one| one.json.is_some());
@@ -345,16 +348,17 @@ impl Gateway {
                     "created" => 1,
                     _rejection => 2,
                 });
-            results.push(worst.ok_or_else(not_bootstrapped)?);
+            results.push(worst.ok_or_else(not_bootstrapped_error)?);
         }
         Ok(results)
     }
 }
 
 fn shard_for_agreement(directory: &Directory, account: AccountId) -> Result<GroupId, ServeError> {
-    let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped)?;
+    let first =
+        directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped_error)?;
     match home(account) {
-        Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(not_bootstrapped),
+        Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(not_bootstrapped_error),
         Home::Everywhere if directory.shards.len() > 1 => Err(ServeError::Rejected(format!(
             "account_id: {account} is an internal bank account with a part on every shard: \
              agreements require a customer account"

@@ -1,9 +1,9 @@
 //! Scatter-gather reads: each shard is queried for the data that it may hold, and the responses are merged.
 
-use super::{CallContext, Gateway, malformed_response, not_bootstrapped};
+use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
-use crate::node::router::gather::{IsResultDetermined, ShardRead, ShardResponses, require_all_parts};
+use crate::node::router::gather::{IsResultDetermined, PendingShardRead, ShardResponses, require_all_parts};
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use bytes::Bytes;
 use fen_access::Operation;
@@ -36,7 +36,7 @@ impl Gateway {
             return Ok(self.context.router.request_from_leader(group, &query, call.deadline).await?.bytes);
         }
         let (bytes, age_ms) = self.context.router.stale_read(group, query, call.deadline).await?;
-        call.record_age(age_ms);
+        call.record_staleness(age_ms);
         Ok(bytes)
     }
 
@@ -46,9 +46,10 @@ impl Gateway {
         shards: &[GroupId],
         query: &'a ShardQuery,
         call: &'a CallContext,
-    ) -> Vec<ShardRead<'a>> {
-        let read =
-            |group: &GroupId| -> ShardRead<'a> { (*group, self.read_shard(*group, query, call).boxed()) };
+    ) -> Vec<PendingShardRead<'a>> {
+        let read = |group: &GroupId| -> PendingShardRead<'a> {
+            (*group, self.read_shard(*group, query, call).boxed())
+        };
         shards.iter().map(read).collect()
     }
 
@@ -87,7 +88,7 @@ impl Gateway {
 
     /// Queries all shards and omits those that are down, unless all are. For data that every shard has, and for
     /// details that must not block the view of an account on a healthy shard.
-    pub(super) fn query_reachable<'a>(
+    pub(super) fn query_reachable_shards<'a>(
         &'a self,
         query: &'a ShardQuery,
         call: &'a CallContext,
@@ -98,7 +99,7 @@ impl Gateway {
             if shards.len() > 1 {
                 let mut reads = Vec::with_capacity(shards.len());
                 for read in self.prepare_shard_reads(&shards, query, call) {
-                    reads.push(self.context.router.unless_down(read));
+                    reads.push(self.context.router.read_unless_shard_down(read));
                 }
                 let results = join_all(reads).await;
                 for (group, result) in shards.iter().zip(results) {
@@ -110,7 +111,7 @@ impl Gateway {
     }
 
     /// Sends a query to all shards and decodes each response as `M`.
-    pub(super) async fn query_all_as<M: Message + Default>(
+    pub(super) async fn query_all_shards_and_decode<M: Message + Default>(
         &self,
         query: &ShardQuery,
         call: &CallContext,
@@ -129,7 +130,7 @@ impl Gateway {
         for (index, id) in ids.ids.iter().enumerate() {
             match home::home(AccountId::new(records::wide(Some(*id)))) {
                 Home::Slot(slot) => {
-                    let group = directory.shard_of_slot(slot).ok_or_else(not_bootstrapped)?;
+                    let group = directory.shard_of_slot(slot).ok_or_else(not_bootstrapped_error)?;
                     indexes.entry(group).or_default().push(index);
                 }
                 Home::Everywhere => {
@@ -182,7 +183,7 @@ impl Gateway {
                 };
             }
         }
-        if let Some(scope) = self.read_scope(Operation::ReadAccounts) {
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
             let is_in_scope = |account: &wire::Account| scope.allows_ledger_and_product(account.ledger, 0);
             for found in &mut found {
                 found.account = found.account.take().filter(is_in_scope);
@@ -215,7 +216,7 @@ impl Gateway {
             }
         }
         self.use_payer_ids(ids, &mut found, call).await?;
-        if let Some(scope) = self.read_scope(Operation::ReadAccounts) {
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
             let is_out_of_scope = |found: &&mut wire::Position| {
                 found.account.is_some_and(|account| !scope.allows_ledger_and_product(account.ledger, 0))
             };
@@ -256,7 +257,7 @@ impl Gateway {
             return Ok(());
         }
         let query = ShardQuery::ReservedFor(wire::Ids { ids: open.iter().map(|(id, _)| *id).collect() });
-        for (_group, response) in self.query_reachable(&query, call).await? {
+        for (_group, response) in self.query_reachable_shards(&query, call).await? {
             let part: wire::Positions = peer_request::decode_message(response)?;
             for ((_, position), shard_result) in open.iter_mut().zip(part.found) {
                 for reserved in shard_result.pendings {
@@ -298,14 +299,14 @@ impl Gateway {
         ids: wire::Ids,
         call: &CallContext,
     ) -> Result<wire::Transfers, ServeError> {
-        let transfers = self.find_transfers(ids.clone(), call).await;
+        let transfers = self.lookup_transfers_unscoped(ids.clone(), call).await;
         // Looking up a customer's payment counts as access to that customer.
         Self::set_audit_subject(|| match &transfers {
             Ok(transfers) => describe_transfers(&ids, transfers),
             Err(_) => describe_wire_ids("transfer", &ids),
         });
         let mut transfers = transfers?;
-        if let Some(scope) = self.read_scope(Operation::ReadTransfers) {
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {
             let is_in_scope = |transfer: &wire::Transfer| scope.allows_transfer(transfer);
             transfers
                 .found
@@ -315,7 +316,7 @@ impl Gateway {
         Ok(transfers)
     }
 
-    async fn find_transfers(
+    async fn lookup_transfers_unscoped(
         &self,
         ids: wire::Ids,
         call: &CallContext,
@@ -351,7 +352,7 @@ impl Gateway {
                 merged.transfer = merged
                     .transfer
                     .take()
-                    .or(shard_result.transfer.and_then(cross_shard_transfers::payer_view));
+                    .or(shard_result.transfer.and_then(cross_shard_transfers::to_client_transfer));
             }
         }
         Ok(wire::Transfers { found })
@@ -377,7 +378,7 @@ impl Gateway {
         Self::set_audit_subject(|| describe_accounts(accounts));
         let parts = self.query_home_shards::<wire::Ids>(accounts, ShardQuery::LoansOf, call).await?;
         let mut ids = wire::Ids { ids: parts.into_iter().flat_map(|(_, part)| part.ids).collect() };
-        if self.read_scope(Operation::ReadLoans).is_some() && !ids.ids.is_empty() {
+        if self.caller_reading_scope(Operation::ReadLoans).is_some() && !ids.ids.is_empty() {
             let found = self.lookup_loans(ids.clone(), call).await?.found;
             let mut visible = found.iter().map(|found| found.json.is_some());
             ids.ids.retain(|_| visible.next().unwrap_or(false));
@@ -393,12 +394,13 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Accounts, ServeError> {
         Self::set_audit_subject(|| format!("all accounts, ledger {}, code {}", filter.ledger, filter.code));
-        if let Some(scope) = self.read_scope(Operation::ReadAccounts) {
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
             filter.ledger = scope.resolve_ledger_filter(Some(filter.ledger))?.unwrap_or_default();
         }
         let mut accounts: Vec<wire::Account> = Vec::new();
-        for (_group, part) in
-            self.query_all_as::<wire::Accounts>(&ShardQuery::QueryAccounts(filter), call).await?
+        for (_group, part) in self
+            .query_all_shards_and_decode::<wire::Accounts>(&ShardQuery::QueryAccounts(filter), call)
+            .await?
         {
             accounts.extend(part.found.into_iter().filter_map(|found| found.account));
         }
@@ -423,16 +425,17 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Transfers, ServeError> {
         Self::set_audit_subject(|| format!("all transfers, ledger {}, code {}", filter.ledger, filter.code));
-        if let Some(scope) = self.read_scope(Operation::ReadTransfers) {
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {
             filter.ledger = scope.resolve_ledger_filter(Some(filter.ledger))?.unwrap_or_default();
         }
         let mut transfers: Vec<wire::Transfer> = Vec::new();
-        for (_group, part) in
-            self.query_all_as::<wire::Transfers>(&ShardQuery::QueryTransfers(filter), call).await?
+        for (_group, part) in self
+            .query_all_shards_and_decode::<wire::Transfers>(&ShardQuery::QueryTransfers(filter), call)
+            .await?
         {
             transfers.extend(part.found.into_iter().filter_map(|found| found.transfer));
         }
-        if let Some(scope) = self.read_scope(Operation::ReadTransfers) {
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {
             transfers.retain(|transfer| scope.allows_transfer(transfer));
         }
         transfers.sort_by_key(|transfer| transfer.timestamp);
@@ -444,12 +447,12 @@ impl Gateway {
     /// Returns the totals of each ledger across all shards.
     pub(crate) async fn trial_balance(&self, call: &CallContext) -> Result<wire::TrialBalance, ServeError> {
         let mut ledgers: BTreeMap<u32, Vec<wire::LedgerTotals>> = BTreeMap::new();
-        for (_group, part) in self.totals_parts(call).await? {
+        for (_group, part) in self.ledger_totals_by_shard(call).await? {
             for totals in part.ledgers {
                 ledgers.entry(totals.ledger).or_default().push(totals);
             }
         }
-        if let Some(scope) = self.read_scope(Operation::ReadSums) {
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadSums) {
             ledgers.retain(|ledger, _| scope.allows_ledger_and_product(*ledger, 0));
         }
         let ledgers = ledgers.into_values().map(|parts| sum_totals(&parts));
@@ -465,7 +468,7 @@ impl Gateway {
             // No account has such an id, which any shard can confirm.
             Home::Inherited => directory.shards.iter().take(1).map(|shard| GroupId(shard.group)).collect(),
         };
-        if shards.is_empty() { Err(not_bootstrapped()) } else { Ok(shards) }
+        if shards.is_empty() { Err(not_bootstrapped_error()) } else { Ok(shards) }
     }
 
     /// Returns an account's transfers. For an internal bank account, merges those of all its parts in
@@ -485,7 +488,7 @@ impl Gateway {
         for response in join_all(requests).await {
             found.extend(peer_request::decode_message::<wire::Transfers>(response?)?.found);
         }
-        if let Some(scope) = self.read_scope(Operation::ReadTransfers) {
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {
             found.retain(|found| found.transfer.is_none_or(|transfer| scope.allows_transfer(&transfer)));
         }
         if shards.len() > 1 {
@@ -501,7 +504,7 @@ impl Gateway {
         account: u128,
         call: &CallContext,
     ) -> Result<bool, ServeError> {
-        if self.read_scope(Operation::ReadAccounts).is_none() {
+        if self.caller_reading_scope(Operation::ReadAccounts).is_none() {
             return Ok(true);
         }
         let ids = wire::Ids { ids: vec![records::halves(account).unwrap_or_default()] };
@@ -550,7 +553,7 @@ fn has_all_transfers(responses: &ShardResponses) -> bool {
         };
         are_found.resize(part.found.len(), false);
         for (is_found, found) in are_found.iter_mut().zip(part.found) {
-            *is_found |= found.transfer.and_then(cross_shard_transfers::payer_view).is_some();
+            *is_found |= found.transfer.and_then(cross_shard_transfers::to_client_transfer).is_some();
         }
     }
     !are_found.contains(&false)

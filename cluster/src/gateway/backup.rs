@@ -2,7 +2,7 @@
 //! returned, the shards' parts are cross-checked (`cut.rs`), and an inconsistent snapshot is retaken.
 
 use super::clearing_check::{self, ClearingImbalances, CutsByShard};
-use super::{CallContext, Gateway, malformed_response, not_bootstrapped};
+use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::directory::DirectoryBackup;
 use crate::error::ServeError;
 use crate::node::router::RoutedResponse;
@@ -27,14 +27,14 @@ impl Gateway {
     pub(super) async fn begin_backup(&self, call: &CallContext) -> Result<wire::BackupReply, ServeError> {
         let directory = self.context.router.directory();
         if !directory.is_initialised() {
-            return Err(not_bootstrapped());
+            return Err(not_bootstrapped_error());
         }
         if directory.standby.is_some() {
             let reason = "this site is a standby: take backups on the primary site";
             return Err(ServeError::Rejected(reason.to_owned()));
         }
         // Fail fast if this node is rejected by its peers.
-        self.context.router.latest_directory(call.deadline).await?;
+        self.context.router.read_latest_directory(call.deadline).await?;
         let (mut attempts, mut previous_imbalance) = (0, None);
         loop {
             attempts += 1;
@@ -51,7 +51,7 @@ impl Gateway {
     }
 
     /// Reads a chunk of one shard's snapshot from the replica that holds it.
-    pub(super) async fn read_backup(
+    pub(super) async fn read_backup_chunk(
         &self,
         request: wire::BackupPieceRequest,
         call: &CallContext,
@@ -76,7 +76,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::BackupReply, ServeError> {
         let (reply, cuts) = self.take_snapshot(call.deadline).await?;
-        let Some(imbalance) = self.compare_cuts(&cuts, call).await? else { return Ok(reply) };
+        let Some(imbalance) = self.find_imbalances_in_cuts(&cuts, call).await? else { return Ok(reply) };
         #[cfg(feature = "mutations")]
         if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::InconsistentBackup) {
             return Ok(reply);
@@ -95,11 +95,11 @@ impl Gateway {
     async fn take_snapshot(&self, deadline: Instant) -> Result<(wire::BackupReply, CutsByShard), ServeError> {
         let cached_directory = self.context.router.directory();
         if !cached_directory.is_initialised() {
-            return Err(not_bootstrapped());
+            return Err(not_bootstrapped_error());
         }
         let shards: Vec<GroupId> = cached_directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
         let snapshot = crate::node::identity::random_id();
-        let run_step = |step, deadline| self.step_all_shards(snapshot, step, deadline);
+        let run_step = |step, deadline| self.run_snapshot_step_on_shards(snapshot, step, deadline);
         run_step(PictureMove::Prepare, deadline).await?;
         let attempt_deadline = deadline.min(Instant::now() + BACKUP_ATTEMPT_TIMEOUT);
         let taken = async {
@@ -140,7 +140,7 @@ impl Gateway {
     }
 
     /// Runs one snapshot step on all shard leaders concurrently.
-    pub(super) async fn step_all_shards(
+    pub(super) async fn run_snapshot_step_on_shards(
         &self,
         snapshot: u64,
         step: PictureMove,
@@ -160,8 +160,11 @@ impl Gateway {
         let mut directory = Vec::new();
         loop {
             let request = wire::PictureRequest { offset: directory.len() as u64, ..Default::default() };
-            let response =
-                self.context.router.request_directory(&PeerRequest::Snapshot(request), deadline).await?;
+            let response = self
+                .context
+                .router
+                .request_from_directory_leader(&PeerRequest::Snapshot(request), deadline)
+                .await?;
             let chunk: wire::BackupPiece = peer_request::decode_message(response)?;
             directory.extend_from_slice(&chunk.content);
             if chunk.content.is_empty() || directory.len() as u64 >= chunk.size {

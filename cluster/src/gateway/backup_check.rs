@@ -41,7 +41,7 @@ pub enum BackupCheckError {
 ///
 /// # Errors
 /// Returns an error if the snapshot no longer exists or its ledger cannot be opened.
-pub async fn open_in_memory(
+pub async fn open_snapshot_in_memory(
     gateway: &Gateway,
     snapshot: &wire::BackupReply,
     behaviour_max: u16,
@@ -64,7 +64,7 @@ pub async fn open_in_memory(
             let selector = move |offset| What::Segment(wire::SegmentPieceRequest { number, offset });
             segments.push(reader.read_all_chunks(selector).await?);
         }
-        let books = restore_shard(part.group, behaviour_max, &contents, &pages, &segments);
+        let books = restore_shard_in_memory(part.group, behaviour_max, &contents, &pages, &segments);
         shards.push(books.map_err(BackupCheckError::Restore)?);
     }
     Ok(shards)
@@ -114,7 +114,7 @@ impl ChunkReader<'_> {
     }
 }
 
-fn restore_shard(
+fn restore_shard_in_memory(
     group: u32,
     behaviour_max: u16,
     contents: &SnapshotContents,

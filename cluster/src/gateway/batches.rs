@@ -2,8 +2,8 @@
 //! texts from those files, which are stored on every node.
 
 use super::reading_scope::ReadingScope;
-use super::{CallContext, Gateway, malformed_response, not_bootstrapped, to_grpc_status};
-use crate::command_subjects::{is_standing, needs_approval, payment_file_operation};
+use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error, to_grpc_status};
+use crate::command_subjects::{is_standing_instruction_file, needs_approval, payment_file_operation};
 use crate::error::ServeError;
 use crate::node::access::{forbidden_error, record_rejection};
 use crate::peer_request::{self, PeerRequest, RemittanceTextsRequest, ShardQuery};
@@ -68,7 +68,7 @@ async_service! {
                 Status::invalid_argument("order: missing, or not supported by this release")
             })?;
             if !self.context.router.directory().is_initialised() {
-                return Err(to_grpc_status(not_bootstrapped()));
+                return Err(to_grpc_status(not_bootstrapped_error()));
             }
             let command = self
                 .authorize_batch_command(command)
@@ -77,7 +77,7 @@ async_service! {
             self.check_ledger_scope(&command, &call).await.map_err(to_grpc_status)?;
             let query = PeerRequest::Batch(command.encode().into());
             let response =
-                self.context.router.request_directory(&query, call.deadline).await.map_err(to_grpc_status)?;
+                self.context.router.request_from_directory_leader(&query, call.deadline).await.map_err(to_grpc_status)?;
             if let Some(reason) = parse_rejection(&response) {
                 let error = crate::compat_0_2_0_3::decode_denial(reason);
                 record_rejection(&error);
@@ -89,12 +89,12 @@ async_service! {
 
         async fn list(&self, request: Request<wire::BatchQuery>) -> RpcReply<wire::BatchList> {
             let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(self.list_batches(request.into_inner(), &call).await.map_err(to_grpc_status)?))
+            Ok(Response::new(self.list_files_with_business_date(request.into_inner(), &call).await.map_err(to_grpc_status)?))
         }
 
         async fn standing(&self, request: Request<wire::StandingQuery>) -> RpcReply<wire::StandingList> {
             let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(self.list_standing(request.into_inner(), &call).await.map_err(to_grpc_status)?))
+            Ok(Response::new(self.list_standing_instructions(request.into_inner(), &call).await.map_err(to_grpc_status)?))
         }
 
         async fn moved(&self, request: Request<wire::MovedQuery>) -> RpcReply<wire::MovedReply> {
@@ -124,8 +124,8 @@ async_service! {
         async fn list_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::Ids> {
             let call = CallContext::from_metadata(request.metadata());
             Self::set_audit_subject(|| "which payment files have texts".to_owned());
-            let found = self.context.router.texts_keys(request.into_inner(), call.deadline).await;
-            if self.read_scope(Operation::ReadTransfers).is_none() {
+            let found = self.context.router.list_cluster_text_keys(request.into_inner(), call.deadline).await;
+            if self.caller_reading_scope(Operation::ReadTransfers).is_none() {
                 return Ok(Response::new(found));
             }
             let mut visible = wire::Ids::default();
@@ -165,7 +165,7 @@ impl Gateway {
             needs_approval(permissions, ledger, amount.get(), amount.get())
         };
         match &mut command {
-            BatchOrder::Enter(file) if !is_standing(file) => {
+            BatchOrder::Enter(file) if !is_standing_instruction_file(file) => {
                 // A file with several currencies has no total.
                 let sum = if file.ledger.is_zero() { Amount::MAX } else { file.sum };
                 file.needs_release |= exceeds_limit(file.ledger, sum);
@@ -201,8 +201,10 @@ impl Gateway {
             | BatchOrder::Decide { key, .. } => {
                 self.check_file_scope(operation, records::halves(*key), call).await
             }
-            BatchOrder::Begin { .. } => match self.read_scope(operation) {
-                Some(scope) if !scope.allows_file(0) => Err(scope.out_of_scope(DAILY_STANDING_INSTRUCTIONS)),
+            BatchOrder::Begin { .. } => match self.caller_reading_scope(operation) {
+                Some(scope) if !scope.allows_file(0) => {
+                    Err(scope.out_of_scope_error(DAILY_STANDING_INSTRUCTIONS))
+                }
                 Some(_) | None => Ok(()),
             },
             BatchOrder::Enter(_)
@@ -222,12 +224,14 @@ impl Gateway {
         key: Option<wire::Uint128>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let Some(scope) = self.read_scope(operation) else { return Ok(()) };
+        let Some(scope) = self.caller_reading_scope(operation) else { return Ok(()) };
         match self.registered_file(key, call).await? {
-            Some(file) if !scope.allows_file(file.ledger) => Err(scope.out_of_scope(&match file.ledger {
-                0 => "files with several ledgers".to_owned(),
-                ledger => format!("ledger {ledger}"),
-            })),
+            Some(file) if !scope.allows_file(file.ledger) => {
+                Err(scope.out_of_scope_error(&match file.ledger {
+                    0 => "files with several ledgers".to_owned(),
+                    ledger => format!("ledger {ledger}"),
+                }))
+            }
             Some(_) | None => Ok(()),
         }
     }
@@ -239,8 +243,11 @@ impl Gateway {
     ) -> Result<Option<wire::BatchFile>, ServeError> {
         let after = records::halves(records::wide(key).saturating_sub(1));
         let query = wire::BatchQuery { after, message_id: String::new(), limit: 1 };
-        let response =
-            self.context.router.request_directory(&PeerRequest::Batches(query), call.deadline).await?;
+        let response = self
+            .context
+            .router
+            .request_from_directory_leader(&PeerRequest::Batches(query), call.deadline)
+            .await?;
         let list: wire::BatchList = peer_request::decode_message(response)?;
         let file = list.entries.into_iter().next().and_then(|entry| entry.file);
         Ok(file.filter(|file| file.key == key))
@@ -253,7 +260,7 @@ impl Gateway {
         key: Option<wire::Uint128>,
         call: &CallContext,
     ) -> Result<bool, ServeError> {
-        let Some(scope) = self.read_scope(Operation::ReadTransfers) else { return Ok(true) };
+        let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) else { return Ok(true) };
         Ok(self.registered_file(key, call).await?.is_some_and(|file| scope.allows_file(file.ledger)))
     }
 
@@ -268,12 +275,12 @@ impl Gateway {
     /// are due, but not their content.
     fn file_visibility(&self) -> Result<FileVisibility, ServeError> {
         if !self.has_role_for(Operation::ReadFiles) && self.has_role_for(Operation::CloseDay) {
-            self.authorize_current(Operation::CloseDay)?;
+            self.authorize_current_caller(Operation::CloseDay)?;
             return Ok(FileVisibility::NamesOnly);
         }
-        self.authorize_current(Operation::ReadFiles)?;
+        self.authorize_current_caller(Operation::ReadFiles)?;
         Ok(self
-            .read_scope(Operation::ReadFiles)
+            .caller_reading_scope(Operation::ReadFiles)
             .map_or(FileVisibility::All, |scope| FileVisibility::Scoped(Box::new(scope))))
     }
 
@@ -293,7 +300,7 @@ impl Gateway {
             let response = self
                 .context
                 .router
-                .request_directory(&PeerRequest::Batches(query.clone()), call.deadline)
+                .request_from_directory_leader(&PeerRequest::Batches(query.clone()), call.deadline)
                 .await?;
             let page: wire::BatchList = peer_request::decode_message(response)?;
             let is_last = page.entries.len() < limit;
@@ -306,7 +313,7 @@ impl Gateway {
         }
     }
 
-    async fn list_standing(
+    async fn list_standing_instructions(
         &self,
         mut query: wire::StandingQuery,
         call: &CallContext,
@@ -319,7 +326,7 @@ impl Gateway {
             // A day's file contains every instruction due that day, so a caller who closes the day only
             // learns whether any is due.
             if !self.has_role_for(Operation::CloseDay) {
-                return Err(scope.out_of_scope(DAILY_STANDING_INSTRUCTIONS));
+                return Err(scope.out_of_scope_error(DAILY_STANDING_INSTRUCTIONS));
             }
             visibility = FileVisibility::NamesOnly;
         }
@@ -328,7 +335,8 @@ impl Gateway {
         let mut list: Option<wire::StandingList> = None;
         loop {
             let directory_query = PeerRequest::StandingInstructions(query.clone());
-            let response = self.context.router.request_directory(&directory_query, call.deadline).await?;
+            let response =
+                self.context.router.request_from_directory_leader(&directory_query, call.deadline).await?;
             let mut page: wire::StandingList = peer_request::decode_message(response)?;
             let is_last = page.instructions.len() < limit;
             query.after = page.instructions.last().map(|last| last.name.clone()).unwrap_or_default();
@@ -358,7 +366,7 @@ impl Gateway {
         }
     }
 
-    async fn list_batches(
+    async fn list_files_with_business_date(
         &self,
         query: wire::BatchQuery,
         call: &CallContext,
@@ -366,7 +374,7 @@ impl Gateway {
         let list = self.list_files(query, call).await?;
         // While a day is being closed, the shards that are still behind determine the business date.
         let mut business_date = None;
-        for (_group, response) in self.query_reachable(&ShardQuery::BusinessDate, call).await? {
+        for (_group, response) in self.query_reachable_shards(&ShardQuery::BusinessDate, call).await? {
             if response.is_empty() {
                 continue;
             }
@@ -388,7 +396,7 @@ impl Gateway {
             amounts: vec![wire::MovedAmount::default(); query.events.len()],
             collects_in_full: false,
         };
-        if self.read_scope(Operation::ReadLoans).is_some() {
+        if self.caller_reading_scope(Operation::ReadLoans).is_some() {
             let loan_ids = wire::Ids { ids: query.loan.into_iter().collect() };
             if self.lookup_loans(loan_ids, call).await?.found.iter().all(|loan| loan.json.is_none()) {
                 return Ok(found);

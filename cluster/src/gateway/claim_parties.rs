@@ -31,7 +31,7 @@ struct ReceivableParties {
 
 impl ReceivableParties {
     /// Returns the customer's state if it restricts them.
-    fn restricting_state(&self, account: AccountId) -> Option<&str> {
+    fn restricting_customer_state(&self, account: AccountId) -> Option<&str> {
         let customer = self.agreements.get(&account)?.customer.as_ref()?;
         Some(customer.state.as_str()).filter(|state| *state != CustomerState::Active.name())
     }
@@ -39,14 +39,14 @@ impl ReceivableParties {
     /// Returns the reason to reject an operation, checking in the same order as a single shard does.
     fn rejection_status(&self, operation: &ReceivableOrder) -> Option<Status> {
         let recipient = new_holder(operation)?;
-        if self.restricting_state(recipient) == Some(CustomerState::Closed.name()) {
+        if self.restricting_customer_state(recipient) == Some(CustomerState::Closed.name()) {
             return Some(Status::CustomerIsClosed);
         }
         let assignment = operation.act.assignment()?;
         if self.dormant.contains(&assignment.from) {
             return Some(Status::DebitAccountIsDormant);
         }
-        if self.restricting_state(assignment.from).is_some() {
+        if self.restricting_customer_state(assignment.from).is_some() {
             return Some(Status::CustomerMayNotPay);
         }
         let holds =
@@ -123,7 +123,7 @@ impl Gateway {
         let parties = self.fetch_receivable_parties(remote_holders.into_iter().collect(), call).await?;
         for (index, _debtor, operation) in claims() {
             if let Some(status) = parties.rejection_status(operation)
-                && !self.is_exempt(operation, status, call).await?
+                && !self.is_exempt_from_restriction(operation, status, call).await?
             {
                 rejections.insert(index, AgreementStatus::Payment(status));
             }
@@ -155,7 +155,7 @@ impl Gateway {
 
     /// Returns whether an operation proceeds although a party is restricted: a known operation gets its
     /// original response, and the reversal of a sale is made by the bank.
-    async fn is_exempt(
+    async fn is_exempt_from_restriction(
         &self,
         operation: &ReceivableOrder,
         status: Status,

@@ -12,7 +12,7 @@ use super::clearing_check::{AppliedSteps, CutsByShard};
 use super::{CallContext, Gateway};
 use crate::error::ServeError;
 use crate::peer_request::{self, ShardQuery};
-use crate::shard::tally::{SettledSum, shard_pair};
+use crate::shard::tally::{SettledTransferChecksum, clearing_account_shards};
 use fen_api::findings::{Finding, FindingCode};
 use fen_api::wire::PictureMove;
 use fen_api::{records, wire};
@@ -36,7 +36,7 @@ const ONE_SIDED_TRANSFERS_REPORTED_MAX: usize = 5;
 
 type ClearingPartsByShard = Vec<(GroupId, wire::ClearingPart)>;
 
-fn not_compared(message: String) -> (u64, Vec<Finding>) {
+fn not_compared_result(message: String) -> (u64, Vec<Finding>) {
     (0, vec![Finding::new(FindingCode::NotCompared, message)])
 }
 
@@ -48,10 +48,12 @@ impl Gateway {
     /// Returns the number of settled cross-shard transfers and the discrepancies found.
     pub(super) async fn verify_clearing(&self, call: &CallContext) -> (u64, Vec<Finding>) {
         let sum_failed = |error: &ServeError| {
-            not_compared(format!("cross-shard balances could not be summed; run verify again: {error}"))
+            not_compared_result(format!(
+                "cross-shard balances could not be summed; run verify again: {error}"
+            ))
         };
         // Scan history before pausing any shard, so that only new records remain for the pause.
-        let first = match self.clearing_parts(call).await {
+        let first = match self.fetch_clearing_parts(call).await {
             Ok(first) => first,
             Err(error) => return sum_failed(&error),
         };
@@ -61,7 +63,7 @@ impl Gateway {
         let mut attempts = 0;
         let (parts, applied_steps) = loop {
             attempts += 1;
-            match self.consistent_cut(call).await {
+            match self.take_consistent_cut(call).await {
                 Ok(cut) => break cut,
                 Err(error)
                     if attempts >= CUT_ATTEMPTS_MAX
@@ -89,7 +91,7 @@ impl Gateway {
 
     /// Takes a consistent cut while cross-shard steps are paused. Returns each shard's part and which of the
     /// pending steps were already applied.
-    async fn consistent_cut(
+    async fn take_consistent_cut(
         &self,
         call: &CallContext,
     ) -> Result<(ClearingPartsByShard, AppliedSteps), ServeError> {
@@ -98,17 +100,19 @@ impl Gateway {
         let cut_call =
             CallContext::with_timeout(Some(cut_deadline.saturating_duration_since(Instant::now())), false);
         let result = async {
-            self.step_all_shards(cut_id, PictureMove::StandStill, cut_deadline).await?;
-            let parts = self.clearing_parts(&cut_call).await?;
+            self.run_snapshot_step_on_shards(cut_id, PictureMove::StandStill, cut_deadline).await?;
+            let parts = self.fetch_clearing_parts(&cut_call).await?;
             let cut = |(group, part): &(GroupId, wire::ClearingPart)| {
                 (*group, part.cut.clone().unwrap_or_default())
             };
-            let applied_steps =
-                self.applied_steps(&parts.iter().map(cut).collect::<CutsByShard>(), &cut_call).await?;
+            let applied_steps = self
+                .fetch_unacknowledged_steps(&parts.iter().map(cut).collect::<CutsByShard>(), &cut_call)
+                .await?;
             Ok::<_, ServeError>((parts, applied_steps))
         };
         let result = result.await;
-        let resumed = self.step_all_shards(cut_id, PictureMove::GoOn, Instant::now() + CUT_TIMEOUT).await;
+        let resumed =
+            self.run_snapshot_step_on_shards(cut_id, PictureMove::GoOn, Instant::now() + CUT_TIMEOUT).await;
         let (result, _) = (result?, resumed?);
         Ok(result)
     }
@@ -116,10 +120,10 @@ impl Gateway {
     async fn verify_when_idle(&self, call: &CallContext) -> (u64, Vec<Finding>) {
         let mut previous = None;
         for round in 1.. {
-            let mut current = match self.clearing_parts(call).await {
+            let mut current = match self.fetch_clearing_parts(call).await {
                 Ok(current) => current,
                 Err(error) => {
-                    return not_compared(format!("cross-shard balances could not be summed: {error}"));
+                    return not_compared_result(format!("cross-shard balances could not be summed: {error}"));
                 }
             };
             // The cut's clock advances even when nothing else changes, so exclude it from the comparison.
@@ -139,10 +143,10 @@ impl Gateway {
         }
         let message = "cross-shard balances could not be compared because transfers were always in flight: retry \
              when the payment rate is lower";
-        not_compared(message.to_owned())
+        not_compared_result(message.to_owned())
     }
 
-    async fn clearing_parts(&self, call: &CallContext) -> Result<ClearingPartsByShard, ServeError> {
+    async fn fetch_clearing_parts(&self, call: &CallContext) -> Result<ClearingPartsByShard, ServeError> {
         let responses = self.query_all_shards(&ShardQuery::Clearing, call).await?;
         let part =
             |(group, response): (GroupId, bytes::Bytes)| Ok((group, peer_request::decode_message(response)?));
@@ -226,7 +230,7 @@ fn find_one_sided(
     pages: &[wire::Transfers],
     parts: &ClearingPartsByShard,
 ) -> Vec<OneSidedTransfer> {
-    let (source, target) = shard_pair(account);
+    let (source, target) = clearing_account_shards(account);
     let (mut sent, mut arrived) = (BTreeMap::new(), BTreeMap::new());
     let mut oldest = 0;
     for page in pages {
@@ -296,8 +300,8 @@ fn reconcile_clearing_accounts(
     struct ClearingAccountSides {
         debits: u128,
         credits: u128,
-        sent: SettledSum,
-        arrived: SettledSum,
+        sent: SettledTransferChecksum,
+        arrived: SettledTransferChecksum,
     }
     let mut accounts: BTreeMap<u128, ClearingAccountSides> = BTreeMap::new();
     for part in parts.iter().flat_map(|(_, part)| &part.accounts) {
@@ -305,8 +309,8 @@ fn reconcile_clearing_accounts(
         let sides = accounts.entry(records::wide(account.id)).or_default();
         sides.debits = sides.debits.wrapping_add(records::wide(account.debits_posted));
         sides.credits = sides.credits.wrapping_add(records::wide(account.credits_posted));
-        sides.sent.add_reported(part.settled, &part.mark);
-        sides.arrived.add_reported(part.arrived, &part.arrived_mark);
+        sides.sent.add_reported_totals(part.settled, &part.mark);
+        sides.arrived.add_reported_totals(part.arrived, &part.arrived_mark);
     }
     for step in parts.iter().filter_map(|(_, part)| part.cut.as_ref()).flat_map(|cut| &cut.steps) {
         let sides = accounts.entry(records::wide(step.account)).or_default();
@@ -326,7 +330,7 @@ fn reconcile_clearing_accounts(
     }
     let (mut count, mut errors) = (0, Vec::new());
     for (id, ClearingAccountSides { debits, credits, sent, arrived }) in &accounts {
-        let (source, target) = shard_pair(*id);
+        let (source, target) = clearing_account_shards(*id);
         let name = format!(
             "{} from shard {source} to shard {target}",
             fen_api::compat_0_2_0_3::clearing_error_prefix(*id)

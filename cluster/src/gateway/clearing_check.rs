@@ -8,7 +8,7 @@
 use super::{CallContext, Gateway};
 use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
-use crate::shard::tally::shard_pair;
+use crate::shard::tally::clearing_account_shards;
 use fen_api::{records, wire};
 use fen_book::clearing::is_clearing;
 use fen_book::{AccountId, EVENTS_MAX};
@@ -28,7 +28,7 @@ pub(super) type CutsByShard = Vec<(GroupId, wire::PictureCut)>;
 impl Gateway {
     /// Returns the clearing accounts that do not balance, or `None` if a shard's leader runs a release that
     /// does not report cuts.
-    pub(super) async fn compare_cuts(
+    pub(super) async fn find_imbalances_in_cuts(
         &self,
         cuts: &CutsByShard,
         call: &CallContext,
@@ -36,11 +36,11 @@ impl Gateway {
         if cuts.iter().any(|(_, cut)| cut.clock == 0) {
             return Ok(None);
         }
-        Ok(Some(find_imbalances(cuts, &self.applied_steps(cuts, call).await?)))
+        Ok(Some(find_imbalances(cuts, &self.fetch_unacknowledged_steps(cuts, call).await?)))
     }
 
     /// Returns the steps that were applied but not yet acknowledged to the requesting side.
-    pub(super) async fn applied_steps(
+    pub(super) async fn fetch_unacknowledged_steps(
         &self,
         cuts: &CutsByShard,
         call: &CallContext,
@@ -94,7 +94,7 @@ fn find_imbalances(cuts: &CutsByShard, applied: &AppliedSteps) -> ClearingImbala
 /// Formats the imbalances as human-readable messages.
 pub(super) fn describe_imbalances(imbalances: &ClearingImbalances) -> Vec<String> {
     let describe = |(account, (sent, arrived)): (&u128, &(u128, u128))| {
-        let (source, target) = shard_pair(*account);
+        let (source, target) = clearing_account_shards(*account);
         format!(
             "clearing account {account}: shard {source} has sent {sent} to shard {target}, where {arrived} has arrived"
         )

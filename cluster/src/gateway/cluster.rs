@@ -48,7 +48,7 @@ async_service! {
 
         async fn add_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
-            let (node, entry) = node_entry(request.into_inner());
+            let (node, entry) = node_entry_from_wire(request.into_inner());
             self.change_directory(&DirectoryChange::Join { node, entry }, &call).await
         }
 
@@ -58,7 +58,7 @@ async_service! {
         ) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let message = request.into_inner();
-            let (node, entry) = node_entry(message.node.unwrap_or_default());
+            let (node, entry) = node_entry_from_wire(message.node.unwrap_or_default());
             self.change_directory(&DirectoryChange::Replace { lost: message.lost, node, entry }, &call).await
         }
 
@@ -73,7 +73,7 @@ async_service! {
 
         async fn move_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
-            let (node, entry) = node_entry(request.into_inner());
+            let (node, entry) = node_entry_from_wire(request.into_inner());
             self.change_directory(&DirectoryChange::Readdress { node, entry }, &call).await
         }
 
@@ -230,7 +230,7 @@ async_service! {
         ) -> RpcReply<wire::BackupPiece> {
             let call = CallContext::from_metadata(request.metadata());
             Ok(Response::new(
-                Self::read_backup(self, request.into_inner(), &call).await.map_err(to_grpc_status)?,
+                Self::read_backup_chunk(self, request.into_inner(), &call).await.map_err(to_grpc_status)?,
             ))
         }
 
@@ -253,11 +253,11 @@ fn member_check_status(error: MemberCheckError) -> Status {
     }
 }
 
-fn node_entry(node: wire::Node) -> (u64, NodeEntry) {
+fn node_entry_from_wire(node: wire::Node) -> (u64, NodeEntry) {
     (node.id, NodeEntry { peer_address: node.peer_address, client_address: node.client_address })
 }
 
-fn node_message(node: u64, entry: &NodeEntry) -> wire::Node {
+fn node_entry_to_wire(node: u64, entry: &NodeEntry) -> wire::Node {
     let NodeEntry { peer_address, client_address } = entry.clone();
     wire::Node { id: node, peer_address, client_address }
 }
@@ -268,7 +268,7 @@ impl Gateway {
         change: &DirectoryChange,
         call: &CallContext,
     ) -> RpcReply<wire::ChangeReply> {
-        self.check_change(change, call).await.map_err(member_check_status)?;
+        self.check_involved_nodes_reachable(change, call).await.map_err(member_check_status)?;
         self.authorise_command(CommandContent::Change(change), call).await.map_err(to_grpc_status)?;
         self.context.commit_directory_change(change, call.deadline).await.map_err(to_grpc_status)?;
         self.record_operator_action(&change.describe());
@@ -285,7 +285,7 @@ impl Gateway {
     }
 
     /// Checks that the nodes involved in a change are reachable.
-    pub(super) async fn check_change(
+    pub(super) async fn check_involved_nodes_reachable(
         &self,
         change: &DirectoryChange,
         call: &CallContext,
@@ -293,12 +293,12 @@ impl Gateway {
         let (context, deadline) = (&self.context, call.deadline);
         match change {
             DirectoryChange::Join { node, entry } | DirectoryChange::Replace { node, entry, .. } => {
-                context.check_reachable(&node_message(*node, entry), deadline).await
+                context.check_reachable_and_compatible(&node_entry_to_wire(*node, entry), deadline).await
             }
             DirectoryChange::Remove { .. } => context.check_supports_leaving().map_err(Into::into),
             DirectoryChange::Readdress { node, entry } => {
                 context.check_supports_leaving()?;
-                context.check_moved(&node_message(*node, entry), deadline).await
+                context.check_address_change(&node_entry_to_wire(*node, entry), deadline).await
             }
             DirectoryChange::Move { to, .. } => context.check_member_reachable(*to, deadline).await,
             DirectoryChange::AddShard { nodes, .. } => {

@@ -40,9 +40,9 @@ const HTTP2_WINDOW_BYTES: u32 = 4 << 20;
 /// Timeout for the requests of a page.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a cluster report is cached, because many users may be watching.
-const REPORT_TTL: Duration = Duration::from_millis(300);
+const CLUSTER_REPORT_CACHE_TTL: Duration = Duration::from_millis(300);
 /// Timeout for fetching the cluster directory's plan of ongoing changes.
-const PLAN_TIMEOUT: Duration = Duration::from_secs(1);
+const PLAN_FETCH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The listener on which a browser's request arrived.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -117,12 +117,12 @@ impl NodeConsoleHost {
         )
     }
 
-    async fn collect_reports(&self) -> ClusterReport {
+    async fn build_cluster_report(&self) -> ClusterReport {
         let directory = self.context.router.directory();
         let requests = directory.nodes.iter().map(|(node, entry)| async move {
             (*node, self.context.router.fetch_node_report(fen_net::NodeId(*node), &entry.peer_address).await)
         });
-        let deadline = Instant::now() + PLAN_TIMEOUT;
+        let deadline = Instant::now() + PLAN_FETCH_TIMEOUT;
         let is_bootstrapped = directory.is_initialised();
         let plan = async {
             if !is_bootstrapped {
@@ -230,7 +230,7 @@ impl Host for NodeConsoleHost {
     }
 
     fn find_login(&self, hash: String) -> BoxFuture<'_, Option<Login>> {
-        Box::pin(self.context.find_login(hash))
+        Box::pin(self.context.find_login_on_peers(hash))
     }
 
     fn cluster_report(&self) -> BoxFuture<'_, Option<ClusterReport>> {
@@ -238,9 +238,11 @@ impl Host for NodeConsoleHost {
             // Concurrent callers wait on the lock and share the result.
             let mut cache = self.cached_report.lock().await;
             match &*cache {
-                Some((created_at, cached)) if created_at.elapsed() < REPORT_TTL => Some(cached.clone()),
+                Some((created_at, cached)) if created_at.elapsed() < CLUSTER_REPORT_CACHE_TTL => {
+                    Some(cached.clone())
+                }
                 Some(_) | None => {
-                    let report = self.collect_reports().await;
+                    let report = self.build_cluster_report().await;
                     *cache = Some((Instant::now(), report.clone()));
                     Some(report)
                 }

@@ -10,7 +10,7 @@ use crate::shard::cross_shard_transfer::submit::status_on_retry;
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_api::wire;
-use fen_book::clearing::{Step, as_submitted, is_clearing, step_id};
+use fen_book::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
 use fen_book::home::{Home, home};
 use fen_book::{AccountId, Code, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
@@ -66,7 +66,7 @@ pub(super) async fn lookup_transfers(
     let legs: BTreeMap<TransferId, Transfer> = legs.into_iter().flatten().map(|leg| (leg.id, leg)).collect();
     let to_client_view = |record: Transfer| {
         if !has_leg(&record) {
-            return Some(as_submitted(&record));
+            return Some(to_submitted_transfer(&record));
         }
         legs.get(&leg_of(&record)).map(|leg| merge_with_leg(&record, leg))
     };
@@ -74,10 +74,10 @@ pub(super) async fn lookup_transfers(
 }
 
 /// Converts a record to the client's view, or returns `None` if the payer's shard reports it instead.
-pub(super) fn payer_view(message: wire::Transfer) -> Option<wire::Transfer> {
+pub(super) fn to_client_transfer(message: wire::Transfer) -> Option<wire::Transfer> {
     let record = records::transfer(&message).ok()?;
     let is_payees = record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
-    (!is_payees).then(|| records::transfer_message(&as_submitted(&record)))
+    (!is_payees).then(|| records::transfer_message(&to_submitted_transfer(&record)))
 }
 
 /// Merges a reservation, or its post or void, on the source with the fields that only the leg has.
@@ -111,7 +111,7 @@ pub(super) async fn submit_cross_shard(
     if !needing_code.is_empty() {
         let payees: Vec<AccountId> =
             needing_code.iter().map(|index| events[*index].credit_account_id).collect();
-        for (index, code) in needing_code.iter().zip(account_codes(router, &payees, deadline).await?) {
+        for (index, code) in needing_code.iter().zip(fetch_account_codes(router, &payees, deadline).await?) {
             events[*index] = steps::with_payee_code(&events[*index], code);
         }
         let resubmitted: Vec<Transfer> = needing_code.iter().map(|index| events[*index]).collect();
@@ -146,7 +146,7 @@ pub(super) async fn submit_cross_shard(
 
 /// Fetches each account's code from the shard that serves it. A missing account yields zero, which is never a
 /// valid code.
-async fn account_codes(
+async fn fetch_account_codes(
     router: &ShardRouter,
     accounts: &[AccountId],
     deadline: Instant,
@@ -190,13 +190,13 @@ pub(super) async fn results_of_duplicates(
                 let status = fen_book::first_difference(transfer, &existing).unwrap_or(Status::Exists);
                 PackedResult { timestamp: existing.timestamp, status: status.number() }
             }
-            None => rejection_result(router, transfer, *target, deadline).await?,
+            None => fetch_rejection_from_target(router, transfer, *target, deadline).await?,
         });
     }
     Ok(results)
 }
 
-async fn rejection_result(
+async fn fetch_rejection_from_target(
     router: &ShardRouter,
     transfer: &Transfer,
     target: u32,

@@ -14,7 +14,7 @@ use fen_json::receivables::ReceivableResponse;
 use fen_json::report::Report;
 
 /// Returns the customer's account if the command closes a customer.
-fn closed_account(order: &AgreementOrder) -> Option<AccountId> {
+fn closing_customer_account(order: &AgreementOrder) -> Option<AccountId> {
     let AgreementAction::SetCustomer(record) = &order.act else { return None };
     (record.state == CustomerState::Closed).then_some(order.account_id)
 }
@@ -32,8 +32,10 @@ impl Gateway {
         if directory.shards.len() < 2 {
             return Ok(indices);
         }
-        for (index, account) in
-            orders.iter().enumerate().filter_map(|(index, order)| Some((index, closed_account(order)?)))
+        for (index, account) in orders
+            .iter()
+            .enumerate()
+            .filter_map(|(index, order)| Some((index, closing_customer_account(order)?)))
         {
             let receivables = self
                 .collect_report_documents(&Report::AccountReceivables(account), &call.leaders_only())

@@ -96,7 +96,7 @@ impl Gateway {
             CustomerRequest::Explain { .. } => Operation::KeepTexts,
             CustomerRequest::Copy(_) => Operation::BackUp,
         };
-        self.authorize_current(operation)?;
+        self.authorize_current_caller(operation)?;
         Self::set_audit_subject(|| describe_request_subject(&request));
         match &request {
             CustomerRequest::Change(_) | CustomerRequest::Erase(_) | CustomerRequest::Explain { .. } => {
@@ -121,7 +121,7 @@ impl Gateway {
         limit: usize,
         call: &CallContext,
     ) -> Result<CustomerMatches, ServeError> {
-        self.authorize_current(Operation::ReadNames)?;
+        self.authorize_current_caller(Operation::ReadNames)?;
         let request = CustomerRequest::Find { text: text.clone(), limit };
         Self::set_audit_subject(|| describe_request_subject(&request));
         let mut results = self.context.search_customers(text, limit, call.deadline).await?;
@@ -142,7 +142,7 @@ impl Gateway {
                 Ok(json!(self.search_customers(text, limit, call).await?))
             }
             ClusterRequest::Export(cursor) => {
-                self.authorize_current(Operation::BackUp)?;
+                self.authorize_current_caller(Operation::BackUp)?;
                 Self::set_audit_subject(|| describe_request_subject(&CustomerRequest::Copy(cursor)));
                 let page = self.context.export_customers(cursor, call.deadline).await?;
                 Ok(json!(page))
@@ -156,7 +156,7 @@ impl Gateway {
         request: CustomerRequest,
         call: &CallContext,
     ) -> Result<CustomerReply, ServeError> {
-        if let Some(scope) = self.read_scope(operation) {
+        if let Some(scope) = self.caller_reading_scope(operation) {
             let customer_ids: Vec<u64> = match &request {
                 CustomerRequest::Change(changes) => changes.iter().map(|(customer, _)| *customer).collect(),
                 CustomerRequest::Erase(customer) | CustomerRequest::Explain { payer: customer, .. } => {
@@ -183,7 +183,7 @@ impl Gateway {
                 None => !named.contains(customer),
             };
             if let Some(hidden) = customer_ids.iter().find(|customer| !is_in_scope(customer)) {
-                return Err(scope.out_of_scope(&format!("customer {hidden}")));
+                return Err(scope.out_of_scope_error(&format!("customer {hidden}")));
             }
         }
         self.context.execute_customer_request(request, call.deadline).await
@@ -196,7 +196,8 @@ impl Gateway {
         content: &CommandContent<'_>,
         call: &CallContext,
     ) -> Result<Option<AccessDenial>, ServeError> {
-        let scope = self.read_scope(Operation::ReadNames).filter(ReadingScope::is_limited_by_ledger);
+        let scope =
+            self.caller_reading_scope(Operation::ReadNames).filter(ReadingScope::is_limited_by_ledger);
         let Some(scope) = scope else { return Ok(None) };
         let customers: Vec<u64> = customers_of_new_accounts(content).into_iter().collect();
         for chunk in customers.chunks(LOOKUP_CUSTOMERS_MAX) {
@@ -228,7 +229,7 @@ impl Gateway {
         reply: CustomerReply,
         call: &CallContext,
     ) -> Result<CustomerReply, ServeError> {
-        if self.read_scope(Operation::ReadNames).is_none() {
+        if self.caller_reading_scope(Operation::ReadNames).is_none() {
             return Ok(reply);
         }
         Ok(match (request, reply) {
@@ -260,7 +261,7 @@ impl Gateway {
         customers: &[u64],
         call: &CallContext,
     ) -> Result<HashSet<u64>, ServeError> {
-        let Some(scope) = &self.read_scope(Operation::ReadAccounts) else {
+        let Some(scope) = &self.caller_reading_scope(Operation::ReadAccounts) else {
             return Ok(customers.iter().copied().collect());
         };
         let accounts = self.account_visibility(customers, scope, call).await?;

@@ -33,7 +33,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::time::timeout_at;
 
-fn sum_events<'a>(events: impl Iterator<Item = &'a DailyTotal>) -> Vec<DailyTotal> {
+fn sum_daily_totals<'a>(events: impl Iterator<Item = &'a DailyTotal>) -> Vec<DailyTotal> {
     let mut sums = Vec::new();
     events.for_each(|event| event.add_to(&mut sums));
     sums
@@ -77,7 +77,8 @@ impl Gateway {
             self.look_up_details(content, &mut facts, call).await?;
         }
         if let Some(only) = first.filter(|_| is_approval && has_limit && totals_shard.is_none()) {
-            facts.moved = self.allowed_today(only, directory.access.person_of(principal), call).await?;
+            facts.moved =
+                self.fetch_daily_limit_usage(only, directory.access.person_of(principal), call).await?;
         }
         let Some(totals_shard) = totals_shard else {
             return Ok((content.authorise(&facts.authoriser_for(Some(principal), approval)), None));
@@ -102,7 +103,7 @@ impl Gateway {
                 }
                 // This node's cached totals may be from yesterday, or include amounts that were never
                 // applied.
-                *cached_totals = self.allowed_today(totals_shard, &user, call).await?;
+                *cached_totals = self.fetch_daily_limit_usage(totals_shard, &user, call).await?;
                 is_fresh = true;
                 continue;
             }
@@ -111,7 +112,7 @@ impl Gateway {
                 person: user.clone(),
                 command: command.clone(),
                 known: cached_totals.clone(),
-                amounts: sum_events(events.iter().flatten()),
+                amounts: sum_daily_totals(events.iter().flatten()),
             };
             let DailyLimitResponse { outcome, sums } =
                 self.submit_sum_command(totals_shard, &reserve_command, call).await?;
@@ -193,14 +194,14 @@ impl Gateway {
         if unused.is_empty() && created.is_empty() {
             return;
         }
-        if let Err(error) = self.return_amounts((person, command), unused, created, call).await {
+        if let Err(error) = self.release_unused_amounts((person, command), unused, created, call).await {
             tracing::warn!(fault = %error, "failed to adjust a daily allowance; the reserved amount counts until tomorrow");
         }
     }
 
     /// Returns a command's unused amounts, which only the first attempt to finish can do. `created` is what a
     /// retry has moved: if a concurrent attempt finished first, it returned that too, so it is charged again.
-    async fn return_amounts(
+    async fn release_unused_amounts(
         &self,
         (person, command): (Principal, String),
         unused: Vec<DailyTotal>,
@@ -240,7 +241,7 @@ impl Gateway {
         serde_json::from_slice(&response.bytes).map_err(|_| malformed_response())
     }
 
-    async fn allowed_today(
+    async fn fetch_daily_limit_usage(
         &self,
         totals_shard: GroupId,
         user: &Principal,
@@ -291,7 +292,7 @@ impl Gateway {
         facts: &mut GatewayFacts<'_>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        if command_subjects::posted_by_records(record_kind, bytes).is_empty() {
+        if command_subjects::posted_reservation_ids(record_kind, bytes).is_empty() {
             return Ok(());
         }
         let (directory, call) = (facts.directory, &call.leaders_only());
@@ -301,11 +302,11 @@ impl Gateway {
                 .map_err(ServeError::rejected)?
                 .1
         } else {
-            let routes = self.route_resolutions(directory, bytes, call).await?;
+            let routes = self.route_posts_and_voids(directory, bytes, call).await?;
             routes.split_by_shard(directory, bytes, &BTreeSet::new())?.parts
         };
         for (group, part) in parts {
-            let posted = command_subjects::posted_by_records(record_kind, &part.records);
+            let posted = command_subjects::posted_reservation_ids(record_kind, &part.records);
             if posted.is_empty() {
                 continue;
             }
@@ -337,7 +338,7 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let command = LoanCommand::Orders(orders.to_vec()).encode();
         let request = ShardQuery::Details(wire::LoanBatch { command });
-        let shards = self.shards_with_loans(orders, call).await?;
+        let shards = self.shards_for_loan_events(orders, call).await?;
         for (_group, response) in self.query_shards(shards, &request, &call.leaders_only()).await? {
             let part: Vec<OrderDetails> =
                 serde_json::from_slice(&response).map_err(|_| malformed_response())?;
@@ -374,7 +375,7 @@ impl Gateway {
                 let request = ShardQuery::LoansHere(super::execute::to_wire_ids(ids.iter().copied()));
                 let mut found = BTreeSet::new();
                 for (_group, local_ids) in
-                    self.query_all_as::<wire::Ids>(&request, &call.leaders_only()).await?
+                    self.query_all_shards_and_decode::<wire::Ids>(&request, &call.leaders_only()).await?
                 {
                     found.extend(local_ids.ids.into_iter().map(|id| records::wide(Some(id))));
                 }

@@ -29,15 +29,16 @@ pub(super) enum DiagnosticsRequest {
 impl Gateway {
     /// Returns the JSON response. It needs neither a leader nor a quorum.
     pub(super) async fn run_diagnostics(&self, request: DiagnosticsRequest) -> Result<String, ServeError> {
-        self.authorize_current(Operation::Diagnose)?;
+        self.authorize_current_caller(Operation::Diagnose)?;
         let reply = match request {
             DiagnosticsRequest::Diagnostics {} => {
                 let config = self.context.config_file.get().and_then(|file| Config::read(file).ok());
-                let metrics = without_amounts(&metrics_page::render_prometheus_metrics(&self.context).await);
+                let metrics =
+                    strip_amount_metrics(&metrics_page::render_prometheus_metrics(&self.context).await);
                 let config = config.as_ref().map(diagnostics::redacted_config);
                 json!({"log": diagnostics::retained_log_lines(), "config": config, "metrics": metrics})
             }
-            DiagnosticsRequest::CpuProfile { seconds } => Value::String(cpu_profile(seconds).await?),
+            DiagnosticsRequest::CpuProfile { seconds } => Value::String(capture_cpu_profile(seconds).await?),
             DiagnosticsRequest::Locate { accounts } => {
                 let directory = self.context.router.directory();
                 let locations = accounts.iter().map(|account| account_placement_json(&directory, account));
@@ -67,11 +68,11 @@ fn account_placement_json(directory: &Directory, account: &str) -> Result<Value,
     )
 }
 
-fn without_amounts(metrics: &str) -> String {
+fn strip_amount_metrics(metrics: &str) -> String {
     metrics.split_inclusive('\n').filter(|line| !line.contains(AMOUNT_METRIC_SUFFIX)).collect()
 }
 
-async fn cpu_profile(seconds: u64) -> Result<String, ServeError> {
+async fn capture_cpu_profile(seconds: u64) -> Result<String, ServeError> {
     if !(1..=PROFILE_SECONDS_MAX).contains(&seconds) {
         return Err(ServeError::Rejected(format!("seconds: must be 1 to {PROFILE_SECONDS_MAX}")));
     }
@@ -97,6 +98,6 @@ mod tests {
     #[test]
     fn amounts_are_removed_from_metrics() {
         let metrics = "fen_crossings_open{group=\"1\"} 1\nfen_in_flight_minor_units{ledger=\"156\"} 4711\n";
-        assert_eq!(without_amounts(metrics), "fen_crossings_open{group=\"1\"} 1\n");
+        assert_eq!(strip_amount_metrics(metrics), "fen_crossings_open{group=\"1\"} 1\n");
     }
 }

@@ -392,16 +392,21 @@ impl Gateway {
         let mut agreement_accounts = all(|subjects| &subjects.agreement_accounts);
         agreement_accounts.retain(|account| accounts.contains_key(account));
         let rules = self
-            .report_by_id(agreement_accounts, |ids| Report::Rules(ids.map(AccountId::new).collect()), call)
+            .fetch_report_documents_by_id(
+                agreement_accounts,
+                |ids| Report::Rules(ids.map(AccountId::new).collect()),
+                call,
+            )
             .await;
         let receivables = all(|subjects| &subjects.receivables);
-        let receivables =
-            self.report_by_id(receivables, |ids| Report::Receivables(ids.collect()), call).await;
+        let receivables = self
+            .fetch_report_documents_by_id(receivables, |ids| Report::Receivables(ids.collect()), call)
+            .await;
         VisibleAccountsAndLoans { accounts, loans, rules, receivables, reservations }
     }
 
     /// Runs a report and returns its results by id.
-    async fn report_by_id(
+    async fn fetch_report_documents_by_id(
         &self,
         ids: BTreeSet<u128>,
         report: impl FnOnce(std::collections::btree_set::IntoIter<u128>) -> Report,
@@ -551,7 +556,10 @@ impl Gateway {
                     (facts.amount_moved_by(order), facts.loan_ledger_and_product(order, 0));
                 if !amount.is_zero() {
                     let name = classify_loan_event(&order.act).0.name();
-                    details.push(format!("{name} concerns {}", payments::format_sum(ledger, amount)));
+                    details.push(format!(
+                        "{name} concerns {}",
+                        payments::format_unsigned_amount(ledger, amount)
+                    ));
                 }
             }
         }

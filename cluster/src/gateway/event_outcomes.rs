@@ -24,7 +24,7 @@ pub(super) trait EventOutcomes {
 
 /// Maps status names to outcomes. The retry of an applied chain gets `exists` for its first event and
 /// `linked_event_failed` for the others, although all of them were applied.
-fn by_status_name<'a>(names: impl Iterator<Item = &'a str>) -> Vec<EventOutcome> {
+fn outcomes_from_status_names<'a>(names: impl Iterator<Item = &'a str>) -> Vec<EventOutcome> {
     let mut previous = EventOutcome::Rejected;
     let outcome = |name: &str| {
         previous = match name {
@@ -42,25 +42,25 @@ impl EventOutcomes for (Bytes, Option<NodeId>) {
     fn outcomes(&self) -> Vec<EventOutcome> {
         let results = records::unpack_results(&self.0).unwrap_or_default();
         let statuses = results.iter().map(|result| CreateTransferStatus::from_number(result.status));
-        by_status_name(statuses.map(|status| status.map_or("", CreateTransferStatus::name)))
+        outcomes_from_status_names(statuses.map(|status| status.map_or("", CreateTransferStatus::name)))
     }
 }
 
 impl EventOutcomes for Vec<wire::Result> {
     fn outcomes(&self) -> Vec<EventOutcome> {
-        by_status_name(self.iter().map(|result| result.name.as_str()))
+        outcomes_from_status_names(self.iter().map(|result| result.name.as_str()))
     }
 }
 
 impl EventOutcomes for wire::Receipts {
     fn outcomes(&self) -> Vec<EventOutcome> {
-        by_status_name(self.receipts.iter().map(|receipt| receipt.name.as_str()))
+        outcomes_from_status_names(self.receipts.iter().map(|receipt| receipt.name.as_str()))
     }
 }
 
 impl EventOutcomes for wire::Openings {
     fn outcomes(&self) -> Vec<EventOutcome> {
-        by_status_name(self.openings.iter().map(|opening| opening.name.as_str()))
+        outcomes_from_status_names(self.openings.iter().map(|opening| opening.name.as_str()))
     }
 }
 
@@ -73,6 +73,6 @@ impl EventOutcomes for wire::Results {
 
 impl EventOutcomes for wire::ChainResults {
     fn outcomes(&self) -> Vec<EventOutcome> {
-        by_status_name(self.results.iter().map(|result| result.name.as_str()))
+        outcomes_from_status_names(self.results.iter().map(|result| result.name.as_str()))
     }
 }

@@ -1,7 +1,7 @@
 //! Executes any `fen exec` command, from its JSON to its response line.
 
 use super::{CallContext, Gateway, malformed_response};
-use crate::directory::command_content::lookup_operation;
+use crate::directory::command_content::read_operation_for_command;
 use crate::error::ServeError;
 use crate::shard::kind;
 use bytes::Bytes;
@@ -38,10 +38,10 @@ impl From<FieldError> for ExecuteError {
 }
 
 /// A result that includes its status name.
-struct NamedResult(wire::Result);
+struct ResultWithStatusName(wire::Result);
 struct DayEndJsonResponse(wire::DayEnd);
 
-impl JsonResponse for NamedResult {
+impl JsonResponse for ResultWithStatusName {
     fn append_json(&self, out: &mut String) {
         let wire::Result { timestamp, name, .. } = &self.0;
         write!(out, "{{\"timestamp\":{timestamp},\"status\":\"{name}\"}}")
@@ -110,8 +110,8 @@ impl Gateway {
         command: ExecCommand,
         call: &CallContext,
     ) -> Result<String, ExecuteError> {
-        if let Some(operation) = lookup_operation(&command) {
-            self.authorize_current(operation)?;
+        if let Some(operation) = read_operation_for_command(&command) {
+            self.authorize_current_caller(operation)?;
         }
         let op = command.op();
         Ok(match command {
@@ -144,27 +144,32 @@ impl Gateway {
             ExecCommand::PutProducts(products) => {
                 let mut results = Vec::with_capacity(products.len());
                 for product in &products {
-                    results.push(NamedResult(self.put_product(product, call).await?));
+                    results.push(ResultWithStatusName(self.put_product(product, call).await?));
                 }
                 format_response(op, &results)
             }
             ExecCommand::PutDepositProducts(products) => {
                 let mut results = Vec::with_capacity(products.len());
                 for product in &products {
-                    results.push(NamedResult(self.put_deposit_product(product, call).await?));
+                    results.push(ResultWithStatusName(self.put_deposit_product(product, call).await?));
                 }
                 format_response(op, &results)
             }
             ExecCommand::Agreements(_, orders) => format_response(
                 op,
-                &self.apply_agreements(orders, call).await?.into_iter().map(NamedResult).collect::<Vec<_>>(),
+                &self
+                    .apply_agreements(orders, call)
+                    .await?
+                    .into_iter()
+                    .map(ResultWithStatusName)
+                    .collect::<Vec<_>>(),
             ),
             ExecCommand::Report(report) => {
                 format_response(op, &self.run_visible_report(&report, call).await?)
             }
-            ExecCommand::Loans(_, events) => self.loan_events(op, events, call).await?,
+            ExecCommand::Loans(_, events) => self.submit_loan_events(op, events, call).await?,
             ExecCommand::DayEnd(through) => {
-                format_response(op, &[DayEndJsonResponse(self.day_end(through, call).await?)])
+                format_response(op, &[DayEndJsonResponse(self.run_day_end(through, call).await?)])
             }
             ExecCommand::Tick(_) => {
                 let reason = "tick moves the clock of an in-memory ledger only";
@@ -177,12 +182,12 @@ impl Gateway {
             | ExecCommand::AccountTransfers(_)
             | ExecCommand::AccountBalances(_)
             | ExecCommand::QueryAccounts(_)
-            | ExecCommand::QueryTransfers(_)) => self.look_up(op, query, call).await?,
+            | ExecCommand::QueryTransfers(_)) => self.execute_read_command(op, query, call).await?,
         })
     }
 
     /// Submits loan events, split into as many commands as needed. Each event is independent.
-    async fn loan_events(
+    async fn submit_loan_events(
         &self,
         op: &str,
         events: Vec<LoanEventRequest>,
@@ -192,12 +197,13 @@ impl Gateway {
         let mut events = events.into_iter();
         while events.len() > 0 {
             let orders = events.by_ref().take(ORDERS_MAX).map(LoanEventRequest::into_command).collect();
-            results.extend(self.submit_loan_commands(orders, call).await?.into_iter().map(NamedResult));
+            results
+                .extend(self.submit_loan_commands(orders, call).await?.into_iter().map(ResultWithStatusName));
         }
         Ok(format_response(op, &results))
     }
 
-    async fn look_up(
+    async fn execute_read_command(
         &self,
         op: &str,
         command: ExecCommand,

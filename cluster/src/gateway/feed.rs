@@ -10,7 +10,7 @@
 //! delivered before anything else. An idle stream sends empty pages as keep-alives. The reader is
 //! authorised again for each page, so a stream ends when its role is revoked or narrowed.
 
-use super::{CallContext, Gateway, not_bootstrapped};
+use super::{CallContext, Gateway, not_bootstrapped_error};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::access::forbidden_error;
@@ -99,15 +99,15 @@ impl Gateway {
                 request.ledger.map_or("any".to_owned(), |ledger| ledger.to_string())
             )
         });
-        if let Some(scope) = self.read_scope(Operation::ReadFeed) {
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadFeed) {
             request.ledger = scope.resolve_ledger_filter(request.ledger)?;
             scope.require_all_products(request.ledger.as_slice())?;
         }
         let cursor = FeedCursor::parse(&request.from).map_err(ServeError::rejected)?;
-        let changes = self.context.router.directory_changes();
+        let changes = self.context.router.subscribe_to_directory();
         let shards = shard_numbers(&changes.borrow());
         if shards.is_empty() {
-            return Err(not_bootstrapped());
+            return Err(not_bootstrapped_error());
         }
         if let Some(unknown) = cursor.0.keys().find(|shard| !shards.contains(shard)) {
             return Err(ServeError::Rejected(format!(
@@ -118,7 +118,7 @@ impl Gateway {
         for shard in &shards {
             let from = cursor.0.get(shard).copied().unwrap_or(FeedPosition::BEGIN).to_string();
             let request = wire::FeedRequest { from, ..request.clone() };
-            let stream = self.clone().stream_shard(*shard, request, parts_tx.clone());
+            let stream = self.clone().stream_shard_changes(*shard, request, parts_tx.clone());
             // The shard checks each page against its own grants.
             match Caller::current() {
                 Some(caller) => tokio::spawn(caller.run_in_scope(stream)),
@@ -147,16 +147,16 @@ impl Gateway {
             .access
             .authorize(caller.principal.as_ref(), Operation::ReadFeed)
             .map_err(forbidden_error)?;
-        let Some(scope) = self.read_scope(Operation::ReadFeed) else { return Ok(()) };
+        let Some(scope) = self.caller_reading_scope(Operation::ReadFeed) else { return Ok(()) };
         let allowed = scope.resolve_ledger_filter(ledger)?;
         if allowed != ledger.filter(|ledger| *ledger != 0) {
-            return Err(scope.out_of_scope("all ledgers, which this feed covers"));
+            return Err(scope.out_of_scope_error("all ledgers, which this feed covers"));
         }
         scope.require_all_products(allowed.as_slice())
     }
 
     /// Streams one shard's changes, page by page.
-    async fn stream_shard(
+    async fn stream_shard_changes(
         self,
         shard: u32,
         mut request: wire::FeedRequest,
@@ -178,7 +178,7 @@ impl Gateway {
                     continue;
                 }
                 // In follow mode, keep retrying: a leader will be elected.
-                Err(error) if error.is_unavailable() && request.follow => {
+                Err(error) if error.is_outcome_unknown() && request.follow => {
                     tokio::time::sleep(FEED_RETRY_DELAY).await;
                     continue;
                 }
@@ -231,12 +231,15 @@ impl MergedFeed {
     }
 
     /// Returns an empty keep-alive page.
-    fn keep_alive(&self) -> wire::FeedPage {
+    fn keep_alive_page(&self) -> wire::FeedPage {
         wire::FeedPage { position: self.cursor.to_string(), ..wire::FeedPage::default() }
     }
 
     /// Returns the first page of each shard, or the error if a shard rejects the request.
-    async fn first_pages(&mut self, parts: &mut mpsc::Receiver<(u32, ShardFeedPage)>) -> Vec<ShardFeedPage> {
+    async fn receive_first_pages(
+        &mut self,
+        parts: &mut mpsc::Receiver<(u32, ShardFeedPage)>,
+    ) -> Vec<ShardFeedPage> {
         let deadline = Instant::now() + KEEP_ALIVE_INTERVAL;
         let (mut awaited, mut pages) = (self.shards.clone(), Vec::new());
         while !awaited.is_empty() && pages.len() < 2 * self.shards.len() {
@@ -260,7 +263,7 @@ async fn merge(
     pages: mpsc::Sender<ShardFeedPage>,
     authorise: impl Fn() -> Result<(), ServeError>,
 ) {
-    for page in merged.first_pages(&mut parts).await {
+    for page in merged.receive_first_pages(&mut parts).await {
         let page = authorise().and(page);
         let is_error = page.is_err();
         if pages.send(page).await.is_err() || is_error {
@@ -282,7 +285,7 @@ async fn merge(
                     "the cluster's set of shards has changed: resume from the last position".to_owned(),
                 ))
             }
-            () = tokio::time::sleep(KEEP_ALIVE_INTERVAL) => Ok(merged.keep_alive()),
+            () = tokio::time::sleep(KEEP_ALIVE_INTERVAL) => Ok(merged.keep_alive_page()),
             () = pages.closed() => return,
         };
         let merged_page = authorise().and(merged_page);

@@ -29,12 +29,18 @@ impl GaugeWriter {
     }
 
     /// Writes a gauge with a single value for the node.
-    pub(super) fn put_single(&mut self, name: &str, help: &str, value: impl Display) {
+    pub(super) fn write_single_gauge(&mut self, name: &str, help: &str, value: impl Display) {
         self.write_gauge(name, help, [(String::new(), value)]);
     }
 
     /// Writes a gauge with a single labelled value.
-    pub(super) fn put_labelled(&mut self, name: &str, help: &str, labels: String, value: impl Display) {
+    pub(super) fn write_labelled_gauge(
+        &mut self,
+        name: &str,
+        help: &str,
+        labels: String,
+        value: impl Display,
+    ) {
         self.write_gauge(name, help, [(labels, value)]);
     }
 }

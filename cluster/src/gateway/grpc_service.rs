@@ -58,7 +58,7 @@ macro_rules! service {
                 let $message = request.into_inner();
                 let response = $response.await.map_err(to_grpc_status)?;
                 $(let response = $form(&response);)?
-                Ok(Self::read_response(response, $call))
+                Ok(Self::build_read_response(response, $call))
             })*
         } }
     };

@@ -76,7 +76,7 @@ impl SearchCursor {
     }
 
     /// Returns the timestamp after which a shard's page starts.
-    fn start_for_shard(last: Option<Self>, shard: u32, newest_first: bool) -> String {
+    fn start_timestamp_for_shard(last: Option<Self>, shard: u32, newest_first: bool) -> String {
         let Some(Self { timestamp, shard: last_shard }) = last else { return String::new() };
         let timestamp = match (newest_first, shard.cmp(&last_shard)) {
             // This shard's records with the same timestamp sort after the last record returned.
@@ -149,7 +149,7 @@ impl Gateway {
     ) -> Result<Vec<(u32, bytes::Bytes)>, ServeError> {
         let directory = self.context().router.directory();
         if !directory.is_initialised() {
-            return Err(super::not_bootstrapped());
+            return Err(super::not_bootstrapped_error());
         }
         let mut queries = Vec::new();
         for shard in &directory.shards {
@@ -164,7 +164,7 @@ impl Gateway {
         require_all_parts(join_all(queries).await)
     }
 
-    fn known_shard(&self, shard: u32) -> Result<GroupId, ServeError> {
+    fn require_known_shard(&self, shard: u32) -> Result<GroupId, ServeError> {
         let group = GroupId(shard);
         match self.context().router.directory().shard_entry(group) {
             Some(_) => Ok(group),
@@ -178,13 +178,13 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::FoundTransfers, ServeError> {
         Self::set_audit_subject(|| describe_transfer_search(&request));
-        let scope = self.read_scope(Operation::Search);
+        let scope = self.caller_reading_scope(Operation::Search);
         if let Some(scope) = &scope {
             request.ledger = scope.resolve_ledger_range(request.ledger)?;
         }
         let last = SearchCursor::parse(&request.after)?;
         let query_for_shard = |shard| {
-            let after = SearchCursor::start_for_shard(last, shard, request.newest_first);
+            let after = SearchCursor::start_timestamp_for_shard(last, shard, request.newest_first);
             ShardQuery::SearchTransfers(wire::TransferSearch { after, ..request.clone() })
         };
         let (mut found, mut errors) = (Vec::new(), Vec::new());
@@ -208,14 +208,14 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::FoundAccounts, ServeError> {
         Self::set_audit_subject(|| describe_account_search(&request));
-        let scope = self.read_scope(Operation::Search);
+        let scope = self.caller_reading_scope(Operation::Search);
         if let Some(scope) = &scope {
             request.ledger = scope.resolve_ledger_range(request.ledger)?;
         }
         let last = SearchCursor::parse(&request.after)?;
         let (search, _period) = search::account_search(&request).map_err(ServeError::rejected)?;
         let query_for_shard = |shard| {
-            let after = SearchCursor::start_for_shard(last, shard, request.newest_first);
+            let after = SearchCursor::start_timestamp_for_shard(last, shard, request.newest_first);
             ShardQuery::SearchAccounts(wire::AccountSearch { after, ..request.clone() })
         };
         let mut found = Vec::new();
@@ -265,7 +265,7 @@ impl Gateway {
         mut request: wire::TurnoverRequest,
         call: &CallContext,
     ) -> Result<Turnovers, ServeError> {
-        if let Some(scope) = self.read_scope(Operation::ReadSums) {
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadSums) {
             request.ledger = scope.resolve_ledger_filter(request.ledger)?;
         }
         if let Some(account) = request.account_id.map(|id| records::wide(Some(id))) {
@@ -273,7 +273,7 @@ impl Gateway {
             // A customer's turnover is not a bank-level aggregate, so it needs the permission to read
             // transfers.
             if home(AccountId::new(account)) != Home::Everywhere {
-                self.authorize_current(Operation::ReadTransfers)?;
+                self.authorize_current_caller(Operation::ReadTransfers)?;
             }
         }
         let query = ShardQuery::Turnover(request);
@@ -311,7 +311,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::ExportPage, ServeError> {
         Self::set_audit_subject(|| format!("an export of ledgers {:?}", request.ledgers));
-        if let Some(scope) = self.read_scope(Operation::Export) {
+        if let Some(scope) = self.caller_reading_scope(Operation::Export) {
             for ledger in &request.ledgers {
                 scope.resolve_ledger_filter(Some(*ledger))?;
             }
@@ -331,13 +331,13 @@ impl Gateway {
                 let exported: wire::ExportPart = peer_request::decode_message(response)?;
                 ends.insert(shard, exported.below_record);
             }
-            let shard = ends.keys().next().copied().ok_or_else(super::not_bootstrapped)?;
+            let shard = ends.keys().next().copied().ok_or_else(super::not_bootstrapped_error)?;
             ExportCursor { shard, record: 0, ends }
         } else {
             ExportCursor::parse(&request.after).ok_or_else(|| invalid_cursor("it is not an export cursor"))?
         };
         let below = cursor.ends.get(&cursor.shard).copied();
-        let group = self.known_shard(cursor.shard)?;
+        let group = self.require_known_shard(cursor.shard)?;
         let response = self.read_shard(group, &part(cursor.record, below), call).await?;
         let exported: wire::ExportPart = peer_request::decode_message(response)?;
         if below.is_some_and(|below| exported.below_record < below) {
@@ -378,10 +378,10 @@ impl Gateway {
         let query = ShardQuery::Head(request);
         let groups = match request.shard {
             0 => self.home_shards(u128::MAX)?,
-            shard => vec![self.known_shard(shard)?],
+            shard => vec![self.require_known_shard(shard)?],
         };
         let queries = groups.iter().map(|group| self.read_shard(*group, &query, call));
-        let (mut heads, scope) = (Vec::new(), self.read_scope(Operation::ReadHeads));
+        let (mut heads, scope) = (Vec::new(), self.caller_reading_scope(Operation::ReadHeads));
         for response in join_all(queries).await {
             let mut head: wire::Head = peer_request::decode_message(response?)?;
             // A root hash reveals no customer data, but currency totals are returned only to callers who may
@@ -399,15 +399,15 @@ impl Gateway {
         request: wire::InclusionRequest,
         call: &CallContext,
     ) -> Result<wire::InclusionReply, ServeError> {
-        let group = self.known_shard(request.shard)?;
+        let group = self.require_known_shard(request.shard)?;
         let ids = wire::Ids { ids: request.transfer_id.into_iter().collect() };
         Self::set_audit_subject(|| super::all_shards::describe_wire_ids("transfer", &ids));
-        if self.read_scope(Operation::Prove).is_some()
+        if self.caller_reading_scope(Operation::Prove).is_some()
             && self.lookup_transfers(ids, call).await?.found.iter().all(|found| found.transfer.is_none())
         {
             return Ok(wire::InclusionReply::default());
         }
-        if request.with_caller && self.read_scope(Operation::Prove).is_some() {
+        if request.with_caller && self.caller_reading_scope(Operation::Prove).is_some() {
             return Err(forbidden_error(
                 "a proof of the caller includes all intervening records, so it requires a role that \
                  can read all ledgers and products",
@@ -421,7 +421,7 @@ impl Gateway {
         request: wire::ConsistencyRequest,
         call: &CallContext,
     ) -> Result<wire::ConsistencyReply, ServeError> {
-        let group = self.known_shard(request.shard)?;
+        let group = self.require_known_shard(request.shard)?;
         peer_request::decode_message(self.read_shard(group, &ShardQuery::Consistency(request), call).await?)
     }
 
@@ -472,7 +472,7 @@ mod tests {
             let mut found = Vec::new();
             for (shard, timestamps) in (1..).zip(shards) {
                 let start_after: u64 =
-                    SearchCursor::start_for_shard(last, shard, newest_first).parse().unwrap_or(0);
+                    SearchCursor::start_timestamp_for_shard(last, shard, newest_first).parse().unwrap_or(0);
                 let mut timestamps: Vec<u64> = timestamps.clone();
                 timestamps.sort_unstable();
                 if newest_first {

@@ -13,7 +13,7 @@ use fen_book::EVENTS_MAX;
 /// Initiator names as recorded in the history: empty for an anonymous caller, `None` if not recorded.
 type InitiatorNames = Vec<Option<String>>;
 
-fn wire_ids(ids: &[u128]) -> Result<wire::Ids, ServeError> {
+fn to_wire_ids_checked(ids: &[u128]) -> Result<wire::Ids, ServeError> {
     if ids.len() > EVENTS_MAX {
         let reason = format!("{} ids; the maximum per call is {EVENTS_MAX}", ids.len());
         return Err(ServeError::Rejected(reason));
@@ -29,8 +29,8 @@ impl Gateway {
         ids: &[u128],
         call: &CallContext,
     ) -> Result<InitiatorNames, ServeError> {
-        let ids = wire_ids(ids)?;
-        let responses = self.query_reachable(&ShardQuery::AskedBy(ids.clone()), call).await?;
+        let ids = to_wire_ids_checked(ids)?;
+        let responses = self.query_reachable_shards(&ShardQuery::AskedBy(ids.clone()), call).await?;
         let is_partial = responses.len() < self.context.router.directory().shards.len();
         let mut names = merge_initiators(ids.ids.len(), responses)?;
         if is_partial {
@@ -39,7 +39,7 @@ impl Gateway {
                 drop(name.take_if(|name| name.is_empty()));
             }
         }
-        let is_scoped = self.read_scope(Operation::ReadTransfers).is_some();
+        let is_scoped = self.caller_reading_scope(Operation::ReadTransfers).is_some();
         if is_partial {
             // Looking up the other transfers would wait for the shard that is down.
             return self.check_named_transfers(&ids, names, call).await;
@@ -70,9 +70,9 @@ impl Gateway {
         let named = wire::Ids { ids: named.map(|(id, _)| *id).collect() };
         let query = ShardQuery::Transfers(named.clone());
         Self::set_audit_subject(|| super::all_shards::describe_wire_ids("transfer", &named));
-        let Some(scope) = self.read_scope(Operation::ReadTransfers) else { return Ok(names) };
+        let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) else { return Ok(names) };
         let mut are_visible = vec![false; named.ids.len()];
-        for (_group, response) in self.query_reachable(&query, call).await? {
+        for (_group, response) in self.query_reachable_shards(&query, call).await? {
             let part: wire::Transfers = peer_request::decode_message(response)?;
             for (is_visible, found) in are_visible.iter_mut().zip(part.found) {
                 *is_visible |= found.transfer.is_some_and(|transfer| scope.allows_transfer(&transfer));
@@ -90,12 +90,12 @@ impl Gateway {
         ids: &[u128],
         call: &CallContext,
     ) -> Result<InitiatorNames, ServeError> {
-        let ids = wire_ids(ids)?;
+        let ids = to_wire_ids_checked(ids)?;
         Self::set_audit_subject(|| describe_accounts(&ids));
         let shards = self.indexes_by_shard(&ids)?.into_keys().collect();
         let responses = self.query_shards(shards, &ShardQuery::OpenedBy(ids.clone()), call).await?;
         let mut names = merge_initiators(ids.ids.len(), responses)?;
-        if self.read_scope(Operation::ReadAccounts).is_some() {
+        if self.caller_reading_scope(Operation::ReadAccounts).is_some() {
             let found = self.lookup_accounts(&ids, call).await?.found;
             let hidden = names.iter_mut().zip(found).filter(|(_, found)| found.account.is_none());
             hidden.for_each(|(name, _)| *name = None);

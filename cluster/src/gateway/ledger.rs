@@ -127,19 +127,19 @@ service! {
         let call = CallContext::from_metadata(request.metadata());
         let ids = wire::Ids { ids: vec![request.into_inner().account_id.unwrap_or_default()] };
         let positions = Self::lookup_positions(self, &ids, &call).await.map_err(to_grpc_status)?;
-        Ok(Self::read_response(positions.found.into_iter().next().unwrap_or_default(), &call))
+        Ok(Self::build_read_response(positions.found.into_iter().next().unwrap_or_default(), &call))
     }
 
     async fn loans(&self, request: Request<wire::LoanBatch>) -> RpcReply<wire::LoanReply> {
         let call = CallContext::from_metadata(request.metadata());
         let reply = Self::execute_loan_command(self, &request.into_inner().command, &call).await.map_err(to_grpc_status)?;
-        Ok(self.write_response(reply, &call))
+        Ok(self.build_write_response(reply, &call))
     }
 
     async fn execute(&self, request: Request<wire::Command>) -> RpcReply<wire::CommandReply> {
         let call = CallContext::from_metadata(request.metadata());
         match Self::execute(self, &request.into_inner().json, &call).await {
-            Ok(json) => Ok(self.write_response(wire::CommandReply { json }, &call)),
+            Ok(json) => Ok(self.build_write_response(wire::CommandReply { json }, &call)),
             Err(ExecuteError::Invalid(invalid)) => {
                 Err(Status::invalid_argument(format!("{}: {}", invalid.field, invalid.reason)))
             }
@@ -155,7 +155,7 @@ service! {
         let query = request.into_inner();
         let statement = self.loan_statement(query, &call).await.map_err(to_grpc_status)?;
         let not_found = || Status::not_found(format!("loan {} does not exist", records::wide(query.loan_id)));
-        Ok(Self::read_response(statement.ok_or_else(not_found)?, &call))
+        Ok(Self::build_read_response(statement.ok_or_else(not_found)?, &call))
     }
 
     async fn feed(&self, request: Request<wire::FeedRequest>) -> RpcReply<Self::FeedStream> {

@@ -93,12 +93,12 @@ impl GatewayListener {
         let grpc = Routes::new(ledger).add_service(ClusterServer::new(gateway.clone()));
         let health_service = HealthServer::new(HealthService(gateway.context()));
         let grpc = grpc.add_service(batches).add_service(history).add_service(health_service);
-        let grpc = add_reflection(grpc);
+        let grpc = add_grpc_reflection(grpc);
         let services = grpc
             .into_axum_router()
             .merge(rest::build_rest_router(gateway.clone()))
             .merge(monitoring.clone().into_router());
-        let services = services.fallback(rest::not_found);
+        let services = services.fallback(rest::handle_unknown_path);
         let services = services
             .layer(middleware::from_fn_with_state(gateway.clone(), admission::authorise_and_forward_call));
         let services = services.layer(middleware::map_response(add_default_code));
@@ -206,11 +206,11 @@ async fn redirect_to_console(headers: HeaderMap) -> Response {
     if accept.is_some_and(|accept| accept.contains("text/html")) {
         return Redirect::to("/console/").into_response();
     }
-    rest::not_found(headers).await
+    rest::handle_unknown_path(headers).await
 }
 
 /// Adds both versions of gRPC server reflection, so that generic tools can discover the services.
-fn add_reflection(grpc: Routes) -> Routes {
+fn add_grpc_reflection(grpc: Routes) -> Routes {
     let builder = || {
         tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(fen_api::DESCRIPTORS)
@@ -229,11 +229,11 @@ async fn record_call_metrics(request: Request, next: Next) -> Response {
         path.strip_prefix("/fen.v1.").and_then(|rest| rest.split_once('/')).map(|(_, call)| call);
     let rest_route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
     let call = grpc_method.or(rest_route).unwrap_or("other").to_owned();
-    let span = traces::call_span(&call, request.headers());
+    let span = traces::client_call_span(&call, request.headers());
     let response = next.run(request).instrument(span.clone()).await;
     let outcome = call_outcome_label(&response);
     traces::record_outcome(&span, outcome);
-    metrics_page::count_call(
+    metrics_page::record_completed_call(
         if outcome == UNKNOWN_CALL_LABEL { "other".to_owned() } else { call },
         started,
         outcome,
@@ -248,7 +248,7 @@ async fn add_default_code(mut response: Response) -> Response {
     if let Some(status) = status.filter(|status| *status != tonic::Code::Ok)
         && !response.headers().contains_key(fen_api::ERROR_CODE_KEY)
     {
-        response.headers_mut().extend(crate::error::code_headers(fen_api::error::default_code(status)));
+        response.headers_mut().extend(crate::error::error_code_headers(fen_api::error::default_code(status)));
     }
     response
 }

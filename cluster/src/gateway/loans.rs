@@ -1,8 +1,8 @@
 //! Loans across all shards. Loan commands are routed to the loan's shard. Products and closed days go through
 //! the cluster directory, so that shards added later receive them too.
 
-use super::locate::{IdWithShardHint, locates_by_home, split_at_id_conflicts};
-use super::{CallContext, Gateway, malformed_response, not_bootstrapped};
+use super::locate::{IdWithShardHint, should_locate_by_home_shard, split_at_id_conflicts};
+use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::clock::ProposalClock as _;
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, DirectoryChange, ProductEntry};
@@ -11,7 +11,7 @@ use crate::node::router::gather::ShardResponses;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
-use crate::shard::new_ids::{IdKind, OwningCustomer, created_by_loan_event, opened_loan};
+use crate::shard::new_ids::{IdKind, OwningCustomer, created_by_loan_event, opened_loan_id};
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::Operation;
@@ -56,7 +56,7 @@ impl Gateway {
                 Ok(wire::LoanReply { results, day_end: None })
             }
             LoanCommand::DayEnd { through, loans_max } => {
-                self.authorize_current(Operation::CloseDay)?;
+                self.authorize_current_caller(Operation::CloseDay)?;
                 let day_end = self.day_end_step(through, loans_max, call).await?;
                 Ok(wire::LoanReply { results: Vec::new(), day_end: Some(day_end) })
             }
@@ -80,14 +80,14 @@ impl Gateway {
             ledger: product.ledger.get(),
             command: HEXLOWER.encode(&command),
         };
-        let mut directory = self.directory_supporting(product.required_behaviour(), call).await?;
+        let mut directory = self.directory_supporting_behaviour(product.required_behaviour(), call).await?;
         if let Some(status) = product_rejection(&directory, product) {
             return Ok(result_of(status.name()));
         }
         let accounts = Role::ALL.iter().map(|role| control_account(product.id, *role).get());
         if directory.latest_product(product.id).is_none() && self.any_account_exists(accounts, call).await? {
             // The accounts may be those of an earlier version that this node's copy of the directory lacks.
-            directory = self.context.router.latest_directory(call.deadline).await?;
+            directory = self.context.router.read_latest_directory(call.deadline).await?;
             let is_new = directory.latest_product(product.id).is_none();
             let collision = is_new.then_some(ProductStatus::ControlAccountExists);
             if let Some(status) = collision.or_else(|| product_rejection(&directory, product)) {
@@ -115,7 +115,7 @@ impl Gateway {
 
     /// Returns the cluster directory after checking that its behaviour version supports `needs`. A node that
     /// recently started or joined may have a stale copy, in which case the directory's leader is queried.
-    pub(super) async fn directory_supporting(
+    pub(super) async fn directory_supporting_behaviour(
         &self,
         needs: Behaviour,
         call: &CallContext,
@@ -126,9 +126,9 @@ impl Gateway {
         if needs.get() <= cached.behaviour.max(Behaviour::FIRST.get()) {
             return Ok(cached);
         }
-        let directory = router.latest_directory(call.deadline).await?;
+        let directory = router.read_latest_directory(call.deadline).await?;
         if !directory.is_initialised() {
-            return Err(not_bootstrapped());
+            return Err(not_bootstrapped_error());
         }
         require_behaviour(&directory, needs)?;
         Ok(directory)
@@ -143,7 +143,7 @@ impl Gateway {
     ) -> Result<bool, ServeError> {
         let router = &self.context.router;
         Ok(router.directory().behaviour >= behaviour.get()
-            || router.latest_directory(call.deadline).await?.behaviour >= behaviour.get())
+            || router.read_latest_directory(call.deadline).await?.behaviour >= behaviour.get())
     }
 
     /// Routes each loan event to the shard that holds, or will hold, the loan.
@@ -202,7 +202,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         let required = orders.iter().map(|order| order.act.required_behaviour()).max().unwrap_or_default();
-        let directory = self.directory_supporting(required, call).await?;
+        let directory = self.directory_supporting_behaviour(required, call).await?;
         let first = orders.iter().map(|order| order.effective_on).find(|on| *on != BusinessDate::default());
         // A shard would choose the same date, but only for itself.
         let is_dated_by_clock = Behaviour::new(directory.behaviour).dates_first_loan_by_clock()
@@ -211,7 +211,7 @@ impl Gateway {
             || BusinessDate::new(calendar_day(Timestamp::new(self.context.router.clocks().now())).number());
         self.open_first_day(&directory, first.or_else(|| is_dated_by_clock.then(today)), call).await?;
         match &directory.shards[..] {
-            [] => Err(not_bootstrapped()),
+            [] => Err(not_bootstrapped_error()),
             [only] => Ok(vec![GroupId(only.group); orders.len()]),
             _several => self.route_loan_orders(&directory, orders, call).await,
         }
@@ -229,18 +229,18 @@ impl Gateway {
         };
         let Some(previous_day) = first.get().checked_sub(1) else { return Ok(()) };
         // Runs as the cluster itself, so the caller needs no permission to close days.
-        let opening = Box::pin(self.day_end(BusinessDate::new(previous_day), call));
+        let opening = Box::pin(self.run_day_end(BusinessDate::new(previous_day), call));
         Arc::new(Caller::cluster_internal()).run_in_scope(opening).await.map(|_| ())
     }
 
     /// Returns the shards that would receive these events.
-    pub(super) async fn shards_with_loans(
+    pub(super) async fn shards_for_loan_events(
         &self,
         orders: &[LoanOrder],
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         let directory = self.context.router.directory();
-        if !locates_by_home(&directory) {
+        if !should_locate_by_home_shard(&directory) {
             return self.home_shards(u128::MAX);
         }
         let shards: BTreeSet<GroupId> =
@@ -265,10 +265,10 @@ impl Gateway {
         let with_loan = orders.iter().filter(|order| order.loan_id != 0);
         // A new loan is on no shard yet, so only its home can decide.
         let wanted = |order: &LoanOrder| {
-            (order.loan_id, account_shard(order).filter(|_| opened_loan(order).is_none()))
+            (order.loan_id, account_shard(order).filter(|_| opened_loan_id(order).is_none()))
         };
         let wanted: Vec<IdWithShardHint> = with_loan.map(wanted).collect();
-        let loans = if locates_by_home(directory) {
+        let loans = if should_locate_by_home_shard(directory) {
             self.locate_owning_shards(directory, IdKind::Loan, wanted, call).await?
         } else {
             self.search_loans_and_events(wanted.into_iter().map(|(id, _)| id).collect(), call).await?
@@ -280,13 +280,13 @@ impl Gateway {
         let route = |order: &LoanOrder| {
             let existing = loans.get(&order.loan_id).or_else(|| events.get(&bare_event(order)?)).copied();
             let opening_shard = || opened.get(&order.loan_id).copied();
-            let fallback = || match opened_loan(order) {
+            let fallback = || match opened_loan_id(order) {
                 Some(_) => directory.shard_of_owner(OwningCustomer::BANK),
                 None => directory.home_shard_of(order.loan_id),
             };
             let group =
                 existing.or_else(|| account_shard(order)).or_else(opening_shard).unwrap_or_else(fallback);
-            if let Some(id) = opened_loan(order) {
+            if let Some(id) = opened_loan_id(order) {
                 opened.entry(id).or_insert(group);
             }
             group
@@ -304,9 +304,10 @@ impl Gateway {
             return Ok(BTreeMap::new());
         }
         let query = ShardQuery::LoansHere(super::execute::to_wire_ids(ids.iter().copied()));
-        let has_all =
-            |responses: &ShardResponses| shards_by_id(responses).is_ok_and(|found| found.len() == ids.len());
-        shards_by_id(&self.query_until_certain(&query, &has_all, call).await?)
+        let has_all = |responses: &ShardResponses| {
+            decode_shards_by_loan_id(responses).is_ok_and(|found| found.len() == ids.len())
+        };
+        decode_shards_by_loan_id(&self.query_until_certain(&query, &has_all, call).await?)
     }
 
     /// Runs one day-end chunk on every shard that has not finished yet.
@@ -318,7 +319,7 @@ impl Gateway {
     ) -> Result<wire::DayEnd, ServeError> {
         let mut directory = self.context.router.directory();
         if !directory.is_initialised() {
-            return Err(not_bootstrapped());
+            return Err(not_bootstrapped_error());
         }
         let is_new = directory.closed_through.is_none_or(|closed| closed < through.get());
         if is_new {
@@ -344,7 +345,7 @@ impl Gateway {
             let outcome: Result<Vec<wire::DayEnd>, ServeError> =
                 join_all(requests).await.into_iter().collect();
             steps.extend(outcome?);
-            directory = self.context.router.latest_directory(call.deadline).await?;
+            directory = self.context.router.read_latest_directory(call.deadline).await?;
         }
         // A shard ends its chunk after ordering payments, because the next day must see their effect.
         self.pay_for_receivables(call).await?;
@@ -369,7 +370,7 @@ impl Gateway {
     }
 
     /// Runs day-end on every shard, chunk by chunk, until the day is closed or the command is rejected.
-    pub(super) async fn day_end(
+    pub(super) async fn run_day_end(
         &self,
         through: BusinessDate,
         call: &CallContext,
@@ -392,7 +393,7 @@ impl Gateway {
 }
 
 /// Decodes the responses to a [`ShardQuery::LoansHere`].
-fn shards_by_id(responses: &ShardResponses) -> Result<BTreeMap<u128, GroupId>, ServeError> {
+fn decode_shards_by_loan_id(responses: &ShardResponses) -> Result<BTreeMap<u128, GroupId>, ServeError> {
     let mut shards = BTreeMap::new();
     for (group, response) in responses {
         let found: wire::Ids = peer_request::decode_message(response.clone())?;
@@ -427,7 +428,11 @@ fn product_rejection(directory: &Directory, product: &Product) -> Option<Product
         return contradiction;
     }
     let product_id = product.id.to_string();
-    if directory.products.iter().any(|entry| entry.id == product_id && moves_a_funder(entry, product)) {
+    if directory
+        .products
+        .iter()
+        .any(|entry| entry.id == product_id && changes_funder_at_position(entry, product))
+    {
         return Some(ProductStatus::FundersMustKeepTheirPlace);
     }
     let collides = |other: &ProductEntry| {
@@ -447,7 +452,7 @@ fn decode_product_entry(entry: &ProductEntry) -> Option<Product> {
 
 /// Returns whether a different funder would take the position, and so the account, of a funder in an earlier
 /// version.
-fn moves_a_funder(earlier: &ProductEntry, product: &Product) -> bool {
+fn changes_funder_at_position(earlier: &ProductEntry, product: &Product) -> bool {
     let Some(earlier) = decode_product_entry(earlier) else { return false };
     earlier.funders.iter().zip(&product.funders).any(|(before, after)| before.id != after.id)
 }

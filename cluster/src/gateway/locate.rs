@@ -58,7 +58,7 @@ impl<'a> IdLocationSearch<'a> {
         }
     }
 
-    fn query_all_shards(&mut self, id: u128) {
+    fn enqueue_query_on_all_shards(&mut self, id: u128) {
         let directory = self.directory;
         for shard in &directory.shards {
             self.enqueue_query(id, GroupId(shard.group));
@@ -68,7 +68,7 @@ impl<'a> IdLocationSearch<'a> {
     /// Extends the search for all undecided ids to all shards.
     fn widen_to_all_shards(&mut self) {
         for id in self.open.keys().copied().collect::<Vec<_>>() {
-            self.query_all_shards(id);
+            self.enqueue_query_on_all_shards(id);
         }
     }
 
@@ -83,8 +83,8 @@ impl<'a> IdLocationSearch<'a> {
                 self.open.remove(&id);
                 self.found.push(entry.object);
             } else if !is_current {
-                self.query_all_shards(id);
-            } else if self.record_denial(group, entry, listing.stage) {
+                self.enqueue_query_on_all_shards(id);
+            } else if self.record_absence_on_shard(group, entry, listing.stage) {
                 self.open.remove(&id);
             }
         }
@@ -92,7 +92,12 @@ impl<'a> IdLocationSearch<'a> {
 
     /// Records that a shard does not have an object, and plans the next query. Returns whether the id is certain
     /// to be unused.
-    fn record_denial(&mut self, group: GroupId, entry: &IdEntry<IdPresence>, stage: BackfillStage) -> bool {
+    fn record_absence_on_shard(
+        &mut self,
+        group: GroupId,
+        entry: &IdEntry<IdPresence>,
+        stage: BackfillStage,
+    ) -> bool {
         let (id, directory) = (entry.object.id, self.directory);
         self.denied.insert((id, group));
         let home = directory.home_shard_of(id);
@@ -105,7 +110,7 @@ impl<'a> IdLocationSearch<'a> {
         } else if stage == BackfillStage::Complete {
             return true;
         } else {
-            self.query_all_shards(id);
+            self.enqueue_query_on_all_shards(id);
         }
         let has_denied = |group: GroupId| self.denied.contains(&(id, group));
         self.open.get(&id).copied().flatten().is_some_and(has_denied)
@@ -134,7 +139,9 @@ impl Gateway {
         if wanted.is_empty() {
             return Ok(shards);
         }
-        let found = Box::pin(self.run_search(IdLocationSearch::new(directory, wanted), kind, call)).await?;
+        let found =
+            Box::pin(self.run_id_location_search(IdLocationSearch::new(directory, wanted), kind, call))
+                .await?;
         let mut cache = self.locations.lock_generations();
         for object in found {
             cache.insert(object);
@@ -143,7 +150,7 @@ impl Gateway {
         Ok(shards)
     }
 
-    async fn run_search(
+    async fn run_id_location_search(
         &self,
         mut search: IdLocationSearch<'_>,
         kind: IdKind,
@@ -158,7 +165,7 @@ impl Gateway {
             for (group, ids) in std::mem::take(&mut search.unsent) {
                 for chunk in ids.chunks(EVENTS_MAX) {
                     waiting.push((group, Instant::now() + slow_shards.grace_period(group)));
-                    pending.push(self.query_presence(group, locate_query(kind, chunk), call));
+                    pending.push(self.query_presence(group, build_locate_query(kind, chunk), call));
                 }
             }
             let next = match waiting.iter().map(|(_, due)| *due).min().filter(|_| !is_widened) {
@@ -217,7 +224,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         let directory = self.context.router.directory();
-        if !locates_by_home(&directory) {
+        if !should_locate_by_home_shard(&directory) {
             return self.home_shards(u128::MAX);
         }
         Ok(self.locate_owning_shards(&directory, kind, vec![(id, None)], call).await?.into_values().collect())
@@ -225,11 +232,11 @@ impl Gateway {
 }
 
 /// Returns whether [`Gateway::locate_owning_shards`] is both possible and necessary.
-pub(super) fn locates_by_home(directory: &Directory) -> bool {
-    directory.shards.len() > 1 && directory.forwards_ids()
+pub(super) fn should_locate_by_home_shard(directory: &Directory) -> bool {
+    directory.shards.len() > 1 && directory.supports_forwarding_records()
 }
 
-fn locate_query(kind: IdKind, ids: &[u128]) -> ShardQuery {
+fn build_locate_query(kind: IdKind, ids: &[u128]) -> ShardQuery {
     let entry = |id: &u128| {
         IdEntry::new(OwnedId { kind, id: *id, owner: OwningCustomer::BANK }, IdQueryPurpose::Locate)
     };

@@ -27,7 +27,7 @@ const LATENCY_BUCKETS_SECONDS: [f64; 12] =
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Interval between histogram upkeep runs.
-const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
+const HISTOGRAM_UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Installs the metrics recorder, once per process.
 pub(crate) fn install_metrics_recorder() {
@@ -42,7 +42,7 @@ pub(crate) fn install_metrics_recorder() {
         let upkeep_thread = std::thread::Builder::new().name("fen-figures".to_owned());
         let upkeep_thread = upkeep_thread.spawn(move || {
             loop {
-                std::thread::sleep(UPKEEP_INTERVAL);
+                std::thread::sleep(HISTOGRAM_UPKEEP_INTERVAL);
                 upkeep.run_upkeep();
             }
         });
@@ -90,8 +90,8 @@ fn register_metric_descriptions() {
 }
 
 /// Records a completed call, by name and outcome.
-pub(crate) fn count_call(call: String, started: Instant, outcome: &'static str) {
-    if payment_latency::is_payment(&call) {
+pub(crate) fn record_completed_call(call: String, started: Instant, outcome: &'static str) {
+    if payment_latency::is_payment_call(&call) {
         payment_latency::record_latency(started.elapsed());
     }
     metrics::histogram!("fen_call_seconds", "call" => call.clone()).record(started.elapsed().as_secs_f64());
@@ -117,7 +117,7 @@ pub(crate) async fn render_prometheus_metrics(context: &NodeContext) -> String {
     super::sites::add_standby_gauges(context, &mut gauges);
     let is_blocking =
         context.router.directory().shard_split.as_ref().is_some_and(|split| split.let_go_at.is_some());
-    gauges.put_single(
+    gauges.write_single_gauge(
         "fen_split_blocks_customers",
         "1 while a shard split blocks the customers that move",
         u8::from(is_blocking),
@@ -162,7 +162,7 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     let led_groups = groups.iter().filter(|group| group.leader == node && group.voters.len() > 1);
     let spare = led_groups.map(|status| {
         let is_unreachable = |voter: u64| {
-            context.router.last_error(NodeId(voter)).is_some()
+            context.router.last_connection_error(NodeId(voter)).is_some()
                 || context.router.clocks().is_unresponsive(voter)
         };
         let is_reachable = |voter: &&u64| **voter == node || !is_unreachable(**voter);
@@ -203,17 +203,17 @@ fn write_shard_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
         gauges.write_gauge(name, help, values);
     };
     put_each("fen_shard_waiting_bytes", "Size of the queued commands; the limit is 64 MiB", &|proposer| {
-        proposer.waiting_kib() << 10
+        proposer.pending_command_memory_kib() << 10
     });
     put_each(
         "fen_shard_waiting_kib",
         "Same as fen_shard_waiting_bytes, in KiB; kept for dashboards of the first release",
-        &|proposer| proposer.waiting_kib(),
+        &|proposer| proposer.pending_command_memory_kib(),
     );
     put_each(
         "fen_shard_waiting_commands",
         "Commands queued for an entry batch; the limit is 1024",
-        &|proposer| proposer.waiting_commands(),
+        &|proposer| proposer.queued_command_count(),
     );
 }
 
@@ -232,19 +232,19 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
         shards.map(|health| (group_label(health.group), format_ms_as_seconds(health.time_ahead_ms))),
     );
     if health.disk_bytes > 0 {
-        gauges.put_single(
+        gauges.write_single_gauge(
             "fen_disk_free_bytes",
             "Free space on the node's data disk",
             health.disk_free_bytes,
         );
-        gauges.put_single("fen_disk_bytes", "Total size of the node's data disk", health.disk_bytes);
+        gauges.write_single_gauge("fen_disk_bytes", "Total size of the node's data disk", health.disk_bytes);
     }
-    gauges.put_single(
+    gauges.write_single_gauge(
         "fen_clock_ahead_seconds",
         "How far the node's clock is ahead of most other nodes; negative if it is behind",
         format_ms_as_seconds(health.clock_ahead_ms),
     );
-    let clocks = context.router.clocks().offsets_ms().into_iter();
+    let clocks = context.router.clocks().peer_offsets_ms().into_iter();
     gauges.write_gauge(
         "fen_clock_offset_seconds",
         "How far a peer's clock is ahead of this node's",
@@ -273,23 +273,23 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
             .map(|archive| (group_label(archive.group), format_ms_as_seconds(archive.behind_ms))),
     );
     if let Some(days) = health.certificate_days {
-        gauges.put_single("fen_certificate_days", "Days until the node's certificate expires", days);
+        gauges.write_single_gauge("fen_certificate_days", "Days until the node's certificate expires", days);
     }
     if let Some(at_ms) = health.backup_at_ms {
-        gauges.put_single(
+        gauges.write_single_gauge(
             "fen_backup_timestamp_seconds",
             "Time of the last backup reported to this node",
             at_ms / 1_000,
         );
-        gauges.put_single(
+        gauges.write_single_gauge(
             "fen_backup_checked",
             "1 if the last backup passed its consistency check",
             u8::from(health.backup_is_checked),
         );
     }
-    gauges.put_single("fen_memory_bytes", "Memory used by the node's process", health.memory_bytes);
+    gauges.write_single_gauge("fen_memory_bytes", "Memory used by the node's process", health.memory_bytes);
     let release = format_extra_label("release", env!("CARGO_PKG_VERSION"));
-    gauges.put_labelled("fen_build_info", "The release that the node runs; always 1", release, 1);
+    gauges.write_labelled_gauge("fen_build_info", "The release that the node runs; always 1", release, 1);
 }
 
 /// Writes the count and amount of in-flight cross-shard transfers from the shards that this node leads.

@@ -26,16 +26,16 @@ const OPTIONAL_DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns whether an operation can concern accounts on other shards than its own.
 pub(super) fn may_involve_other_shards(operation: &AgreementOrder) -> bool {
-    operation.act.microfinance().is_some_and(Action::has_parties)
+    operation.act.as_microfinance().is_some_and(Action::may_involve_other_accounts)
 }
 
 fn security_message_of(operation: &AgreementOrder) -> Option<&SecurityMessage> {
-    operation.act.microfinance()?.message()
+    operation.act.as_microfinance()?.message()
 }
 
 impl Gateway {
     /// Fails if an operation is internal to the cluster, or needs a behaviour version that it has not activated.
-    pub(super) async fn require_microfinance(
+    pub(super) async fn check_microfinance_supported(
         &self,
         operations: &[AgreementOrder],
         call: &CallContext,
@@ -45,8 +45,9 @@ impl Gateway {
                 "only the cluster itself can send security messages".to_owned(),
             ));
         }
-        if operations.iter().any(|operation| operation.act.microfinance().is_some()) {
-            self.directory_supporting(Behaviour::since(Behaviour::supports_microfinance), call).await?;
+        if operations.iter().any(|operation| operation.act.as_microfinance().is_some()) {
+            self.directory_supporting_behaviour(Behaviour::since(Behaviour::supports_microfinance), call)
+                .await?;
         }
         Ok(())
     }
@@ -70,13 +71,13 @@ impl Gateway {
 
     /// Delivers the messages that an operation caused, so that its client sees the effect on every party. After a
     /// failure, the shard's leader completes the delivery.
-    pub(super) async fn update_parties(
+    pub(super) async fn deliver_messages_to_parties(
         &self,
         operation: &AgreementOrder,
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let is_safe_if_late = matches!(
-            operation.act.microfinance(),
+            operation.act.as_microfinance(),
             Some(
                 Action::ReleaseGuarantee { .. }
                     | Action::ReleaseCollateral { .. }
@@ -92,7 +93,7 @@ impl Gateway {
 
     async fn deliver_outbox(&self, operation: &AgreementOrder, deadline: Instant) -> Result<(), ServeError> {
         let router = &self.context.router;
-        let loan_id = operation.act.microfinance().and_then(Action::loan_id).unwrap_or(0);
+        let loan_id = operation.act.as_microfinance().and_then(Action::loan_id).unwrap_or(0);
         let act =
             AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage::outbox_query(loan_id))));
         let outbox = AgreementOrder { act, ..operation.clone() };
@@ -107,7 +108,7 @@ impl Gateway {
     }
 
     /// Returns, by index, the disbursements whose loan id is in use on another shard.
-    pub(super) async fn microfinance_rejections(
+    pub(super) async fn duplicate_loan_id_rejections(
         &self,
         directory: &Directory,
         operations: &[AgreementOrder],
@@ -116,7 +117,7 @@ impl Gateway {
         let (mut rejections, mut new_loans) = (BTreeMap::new(), Vec::new());
         let shard_of = |account: AccountId| directory.shard_of_owner(OwningCustomer::from_account(account));
         for (index, operation) in operations.iter().enumerate().filter(|_| directory.shards.len() > 1) {
-            let Some(action) = operation.act.microfinance() else { continue };
+            let Some(action) = operation.act.as_microfinance() else { continue };
             let shard = shard_of(operation.account_id);
             new_loans.extend(action.new_loan_id().map(|id| (index, id, shard)));
         }
@@ -136,7 +137,7 @@ impl Gateway {
 }
 
 /// Returns the subject of an operation and its state before and after.
-pub(super) fn describe_change(
+pub(super) fn describe_microfinance_change(
     action: &Action,
     account: AccountId,
     ledger: u32,

@@ -37,7 +37,7 @@ const AMBIGUOUS_PENDING_ID_STATUS: Status = Status::DebitAccountIdMustNotBeZero;
 
 /// The outcome of the search for a batch's reservations.
 #[derive(Default)]
-pub(super) struct PendingRoutes {
+pub(super) struct ReservationRoutes {
     /// The shard of each pending id.
     pub(super) found: BTreeMap<TransferId, GroupId>,
     /// The pending ids whose reservation has its payee on another shard.
@@ -48,7 +48,7 @@ pub(super) struct PendingRoutes {
     missing: BTreeMap<usize, Transfer>,
 }
 
-impl PendingRoutes {
+impl ReservationRoutes {
     /// Splits the batch by shard. `partial_reversals` are further events that no shard receives.
     pub(super) fn split_by_shard(
         &self,
@@ -69,7 +69,7 @@ impl PendingRoutes {
 
     /// Sends events without a reservation to the shard of their linked chain, which then fails as it does
     /// on one shard.
-    fn follow_chains(&mut self, directory: &Directory, events: &[Transfer]) {
+    fn route_unmatched_with_chains(&mut self, directory: &Directory, events: &[Transfer]) {
         let mut start = 0;
         for chain in events.split_inclusive(|event| !event.flags.contains(TransferFlags::LINKED)) {
             let shard = chain.iter().find_map(|event| match owning_slot(event) {
@@ -137,15 +137,15 @@ fn candidate_shards(
 
 impl Gateway {
     /// Finds the shards of the reservations that a batch of transfers resolves without naming the payer.
-    pub(super) async fn route_resolutions(
+    pub(super) async fn route_posts_and_voids(
         &self,
         directory: &Directory,
         records: &[u8],
         call: &CallContext,
-    ) -> Result<PendingRoutes, ServeError> {
-        let mut routes = PendingRoutes::default();
+    ) -> Result<ReservationRoutes, ServeError> {
+        let mut routes = ReservationRoutes::default();
         let ids =
-            if directory.shards.len() > 1 { batch_split::pendings_to_find(records) } else { Vec::new() };
+            if directory.shards.len() > 1 { batch_split::pending_ids_to_locate(records) } else { Vec::new() };
         if ids.is_empty() {
             return Ok(routes);
         }
@@ -159,7 +159,7 @@ impl Gateway {
                 shards.insert(index, candidate_shards(directory, event, matches));
             }
         }
-        self.narrow_retries(directory, &events, &mut shards, call).await?;
+        self.route_retries_to_original_shard(directory, &events, &mut shards, call).await?;
         for (index, shards) in shards {
             let event = events[index];
             let Some(&shard) = shards.first() else {
@@ -176,7 +176,7 @@ impl Gateway {
                 routes.cross_shard.insert(event.pending_id);
             }
         }
-        routes.follow_chains(directory, &events);
+        routes.route_unmatched_with_chains(directory, &events);
         Ok(routes)
     }
 
@@ -187,7 +187,7 @@ impl Gateway {
         directory: &Directory,
         records: &[u8],
         call: &CallContext,
-    ) -> Result<PendingRoutes, ServeError> {
+    ) -> Result<ReservationRoutes, ServeError> {
         let as_transfer = |end: ChainEnd| Transfer {
             id: end.id,
             pending_id: end.pending_id,
@@ -195,7 +195,7 @@ impl Gateway {
             ..Transfer::default()
         };
         let events: Vec<Transfer> = command_subjects::iter_packed_records(records).map(as_transfer).collect();
-        let routes = self.route_resolutions(directory, events.as_bytes(), call).await?;
+        let routes = self.route_posts_and_voids(directory, events.as_bytes(), call).await?;
         match routes.ambiguous.first() {
             None => Ok(routes),
             Some(index) => Err(ServeError::Rejected(format!(
@@ -214,7 +214,7 @@ impl Gateway {
     }
 
     /// Sends an event with several candidate shards to the one that has already applied it, if any.
-    async fn narrow_retries(
+    async fn route_retries_to_original_shard(
         &self,
         directory: &Directory,
         events: &[Transfer],
@@ -238,9 +238,9 @@ impl Gateway {
 
     /// Burns on all shards the ids of the events that were rejected because no shard has their reservation.
     /// `statuses` returns the status numbers of the batch. The client must not receive them before this ends.
-    pub(super) async fn burn_unmatched(
+    pub(super) async fn burn_unmatched_event_ids(
         &self,
-        routes: &PendingRoutes,
+        routes: &ReservationRoutes,
         statuses: impl FnOnce() -> Vec<u32>,
         call: &CallContext,
     ) -> Result<(), ServeError> {

@@ -9,7 +9,7 @@ const TICKS_PER_SECOND: u64 = 100;
 
 /// Returns a field of `/proc/self/stat`, numbered as in proc(5). The second, the program name, may contain
 /// spaces and parentheses.
-fn stat_field(stat: &str, number: usize) -> Option<u64> {
+fn parse_proc_stat_field(stat: &str, number: usize) -> Option<u64> {
     stat.rsplit_once(')')?.1.split_whitespace().nth(number - 3)?.parse().ok()
 }
 
@@ -26,8 +26,10 @@ fn format_ticks_as_seconds(ticks: u64) -> String {
 pub(super) fn write_process_metrics(text: &mut String) {
     let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
     let (stat, status) = (read("/proc/self/stat"), read("/proc/self/status"));
-    let cpu = stat_field(&stat, 14).zip(stat_field(&stat, 15)).map(|(user, system)| user + system);
-    let start = parse_number_after_name(&read("/proc/stat"), "btime ").zip(stat_field(&stat, 22));
+    let cpu = parse_proc_stat_field(&stat, 14)
+        .zip(parse_proc_stat_field(&stat, 15))
+        .map(|(user, system)| user + system);
+    let start = parse_number_after_name(&read("/proc/stat"), "btime ").zip(parse_proc_stat_field(&stat, 22));
     let start = start.map(|(boot, since_boot)| boot * TICKS_PER_SECOND + since_boot);
     let resident = parse_number_after_name(&status, "VmRSS:").map(|kibibytes| kibibytes << 10);
     let open_files = std::fs::read_dir("/proc/self/fd").ok().map(|entries| entries.count() as u64);
@@ -46,8 +48,8 @@ pub(super) fn write_process_metrics(text: &mut String) {
     );
     for (name, help, value) in [
         ("process_resident_memory_bytes", "Resident memory size", resident),
-        ("process_virtual_memory_bytes", "Virtual memory size", stat_field(&stat, 23)),
-        ("process_threads", "Number of threads", stat_field(&stat, 20)),
+        ("process_virtual_memory_bytes", "Virtual memory size", parse_proc_stat_field(&stat, 23)),
+        ("process_threads", "Number of threads", parse_proc_stat_field(&stat, 20)),
         ("process_open_fds", "Number of open file descriptors", open_files),
         ("process_max_fds", "Maximum number of open file descriptors", getrlimit(Resource::Nofile).current),
     ] {
@@ -62,7 +64,7 @@ mod tests {
     #[test]
     fn stat_fields_are_counted_after_the_program_name() {
         let stat = "7 (fen) x) S 4 5 6 7 8 9 10 11 12 13 1405 15";
-        assert_eq!(stat_field(stat, 14).map(format_ticks_as_seconds).as_deref(), Some("14.05"));
-        assert_eq!((stat_field(stat, 4), stat_field(stat, 22)), (Some(4), None));
+        assert_eq!(parse_proc_stat_field(stat, 14).map(format_ticks_as_seconds).as_deref(), Some("14.05"));
+        assert_eq!((parse_proc_stat_field(stat, 4), parse_proc_stat_field(stat, 22)), (Some(4), None));
     }
 }

@@ -52,13 +52,13 @@ fn grant_effects(directory: &Directory, proposal: &Proposal) -> Vec<ProposalEffe
 }
 
 /// The user who is viewing proposals.
-struct ProposalReader<'a> {
+struct ProposalViewer<'a> {
     directory: &'a Directory,
     principal: Option<&'a Principal>,
 }
 
-impl ProposalReader<'_> {
-    fn is_enforced(&self) -> bool {
+impl ProposalViewer<'_> {
+    fn are_grants_enforced(&self) -> bool {
         self.directory.access.enforcement_mode() == EnforcementMode::Closed
     }
 
@@ -76,7 +76,7 @@ impl ProposalReader<'_> {
     ) -> bool {
         let operation = Operation::from_name(&proposal.operation);
         let is_about_customers = operation.is_none_or(Operation::is_about_customers);
-        if !self.is_enforced() || !is_about_customers || self.is_maker(proposal) {
+        if !self.are_grants_enforced() || !is_about_customers || self.is_maker(proposal) {
             return true;
         }
         let permissions =
@@ -108,8 +108,8 @@ impl ProposalReader<'_> {
         if self.is_maker(proposal) {
             return false;
         }
-        let (Some(principal), true) = (self.principal, self.is_enforced()) else {
-            return !self.is_enforced();
+        let (Some(principal), true) = (self.principal, self.are_grants_enforced()) else {
+            return !self.are_grants_enforced();
         };
         let facts = GatewayFacts::from_directory(self.directory);
         let is_authorized = content.is_none_or(|content| {
@@ -159,10 +159,10 @@ impl ProposalReader<'_> {
 impl Gateway {
     /// Returns all proposals, redacted for the caller.
     pub(super) async fn list_proposals(&self, call: &CallContext) -> Result<AccessReply, ServeError> {
-        self.authorize_current(Operation::ReadProposals)?;
-        let directory = self.context.router.latest_directory(call.deadline).await?;
+        self.authorize_current_caller(Operation::ReadProposals)?;
+        let directory = self.context.router.read_latest_directory(call.deadline).await?;
         let caller = Caller::current();
-        let reader = ProposalReader {
+        let reader = ProposalViewer {
             directory: &directory,
             principal: caller.as_ref().and_then(|one| one.principal.as_ref()),
         };
@@ -174,9 +174,9 @@ impl Gateway {
             .collect();
         let permissions =
             reader.principal.and_then(|principal| directory.access.permission_table().get(principal));
-        let is_scoped = reader.is_enforced()
+        let is_scoped = reader.are_grants_enforced()
             && permissions.is_some_and(|permissions| !permissions.is_unrestricted(Permission::ReadCustomers));
-        let can_read = !reader.is_enforced()
+        let can_read = !reader.are_grants_enforced()
             || permissions.is_some_and(|permissions| permissions.has_permission(Permission::ReadCustomers));
         let now = self.now_ms();
         // The subjects of finished proposals need to be looked up only for callers with a limited customer
@@ -201,13 +201,13 @@ impl Gateway {
     }
 
     /// Checks that the caller may withdraw a proposal: they must be its maker or be able to approve it.
-    pub(super) async fn may_withdraw(
+    pub(super) async fn check_may_withdraw(
         &self,
         id: u64,
         principal: &Principal,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let directory = self.context.router.latest_directory(call.deadline).await?;
+        let directory = self.context.router.read_latest_directory(call.deadline).await?;
         let Some(proposal) = directory.access.proposals().get(id) else { return Ok(()) };
         if directory.access.enforcement_mode() != EnforcementMode::Closed || proposal.by == *principal {
             return Ok(());
@@ -231,7 +231,7 @@ impl Gateway {
         approver: Principal,
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
-        let directory = self.context.router.latest_directory(call.deadline).await?;
+        let directory = self.context.router.read_latest_directory(call.deadline).await?;
         let not_found = || ServeError::Rejected(format!("proposal {id} does not exist"));
         let proposal = directory.access.proposals().get(id).cloned().ok_or_else(not_found)?;
         if let Some(caller) = Caller::current() {
@@ -263,10 +263,10 @@ impl Gateway {
             self.release_allowance(allowed, call).await;
             return Err(error);
         }
-        let directory = self.context.router.latest_directory(call.deadline).await?;
+        let directory = self.context.router.read_latest_directory(call.deadline).await?;
         if directory.access.proposals().is_done(id) {
             self.release_allowance(allowed, call).await;
-            self.wait_for_grants(call).await?;
+            self.wait_for_grants_on_all_shards(call).await?;
             return Ok(AccessReply::Done {
                 text: format!("proposal {id} was already approved and executed"),
             });
@@ -277,12 +277,15 @@ impl Gateway {
                 .map_err(|error| ServeError::Rejected(error.to_string()))?;
             let change = AccessChange::Order { order, by: Some(proposal.by.clone()), at, proposal: Some(id) };
             self.change_access(change, call).await?;
-            self.wait_for_grants(call).await?;
+            self.wait_for_grants_on_all_shards(call).await?;
             self.context.access.audit_approval(&proposal, &approver, "done", "answered");
             return Ok(AccessReply::Done { text: format!("proposal {id} approved: done") });
         };
-        let maker =
-            Arc::new(Caller::from_proposal(&proposal.by, &approver, known_grants_version(&directory)));
+        let maker = Arc::new(Caller::from_approved_proposal(
+            &proposal.by,
+            &approver,
+            known_grants_version(&directory),
+        ));
         maker.set_allowance(allowed);
         let outcome = match Box::pin(maker.run_in_scope(self.execute_approved(decoded, call))).await {
             Err(
@@ -319,7 +322,7 @@ impl Gateway {
         };
         Ok(match decoded {
             DecodedProposal::Change(change) => {
-                self.check_change(&change, call).await?;
+                self.check_involved_nodes_reachable(&change, call).await?;
                 let change: DirectoryChange = change;
                 self.context.commit_directory_change(&change, call.deadline).await?;
                 ProposalOutcome { text: "in progress".to_owned(), is_done: true }
@@ -345,11 +348,13 @@ impl Gateway {
                 let receipts = self.submit_with_receipts(records, call).await?.receipts;
                 summarize_statuses(receipts.into_iter().map(|receipt| receipt.name))
             }
-            DecodedProposal::Records(number, records) => self.submit_approved(number, records, call).await?,
+            DecodedProposal::Records(number, records) => {
+                self.submit_approved_records(number, records, call).await?
+            }
         })
     }
 
-    async fn submit_approved(
+    async fn submit_approved_records(
         &self,
         number: u16,
         records: Bytes,

@@ -34,7 +34,7 @@ pub(super) struct ReadingScope {
 }
 
 /// Returns the part of a control account's id that identifies its product.
-fn product_of_account(account: Option<wire::Uint128>) -> Option<u64> {
+fn product_of_control_account(account: Option<wire::Uint128>) -> Option<u64> {
     let account = records::wide(account);
     fen_ledger::control_role(AccountId::new(account))?;
     u64::try_from(account & u128::from(u64::MAX)).ok().map(|lower| lower >> 8)
@@ -49,7 +49,7 @@ pub(super) fn loan_ledger_and_product(directory: &Directory, document: &str) -> 
 
 impl Gateway {
     /// Returns the caller's read scope, or `None` if it is unrestricted.
-    pub(super) fn read_scope(&self, operation: Operation) -> Option<ReadingScope> {
+    pub(super) fn caller_reading_scope(&self, operation: Operation) -> Option<ReadingScope> {
         let principal = Caller::current()?.principal.clone()?;
         let directory = self.context.router.directory();
         let permissions = directory.access.permission_table().get(&principal)?;
@@ -106,7 +106,7 @@ impl ReadingScope {
     }
 
     /// Returns the loan products that may be read.
-    pub(super) fn loan_products(&self) -> Vec<u128> {
+    pub(super) fn readable_loan_products(&self) -> Vec<u128> {
         let all =
             self.directory.products.iter().filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)));
         let mut visible: Vec<u128> = all
@@ -135,7 +135,7 @@ impl ReadingScope {
     /// loan's product.
     pub(super) fn allows_transfer(&self, transfer: &wire::Transfer) -> bool {
         let is_visible = |account| {
-            let product = self.products.as_ref().zip(product_of_account(account));
+            let product = self.products.as_ref().zip(product_of_control_account(account));
             product.is_none_or(|(visible, product)| visible.contains(&product))
         };
         self.allows_ledger_and_product(transfer.ledger, 0)
@@ -154,13 +154,13 @@ impl ReadingScope {
                 && !self.allows_ledger_and_product(entry.ledger, product)
         };
         if self.products.is_some() && self.directory.products.iter().any(is_hidden) {
-            return Err(self.out_of_scope("all products, which this request covers"));
+            return Err(self.out_of_scope_error("all products, which this request covers"));
         }
         Ok(())
     }
 
     /// Returns the error for a target outside the caller's grants.
-    pub(super) fn out_of_scope(&self, target: &str) -> ServeError {
+    pub(super) fn out_of_scope_error(&self, target: &str) -> ServeError {
         let (principal, operation, target) = (self.principal.clone(), self.operation, target.to_owned());
         forbidden_error(AccessDenial::OutOfScope { principal, operation, subject: target })
     }

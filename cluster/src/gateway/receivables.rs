@@ -16,7 +16,7 @@ use crate::error::ServeError;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
-use crate::shard::new_ids::confirmed_receivable;
+use crate::shard::new_ids::confirmed_receivable_id;
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
@@ -89,7 +89,7 @@ fn is_shard_local(directory: &Directory, group: GroupId, order: &AgreementOrder)
 impl Gateway {
     /// Prepares receivable commands for the debtors' shards: fills in each debtor, and marks the commands
     /// whose new holder's account was found on another shard.
-    pub(super) async fn resolve_holders(
+    pub(super) async fn resolve_debtors_and_holders(
         &self,
         directory: &Directory,
         mut orders: Vec<AgreementOrder>,
@@ -145,13 +145,13 @@ impl Gateway {
 
     /// Returns the debtors of existing receivables whose ids these commands would confirm. An id is unique
     /// across all shards.
-    pub(super) async fn existing_debtors(
+    pub(super) async fn debtors_of_existing_receivables(
         &self,
         directory: &Directory,
         orders: &[AgreementOrder],
         call: &CallContext,
     ) -> Result<BTreeMap<u128, AccountId>, ServeError> {
-        let ids: BTreeSet<u128> = orders.iter().filter_map(confirmed_receivable).collect();
+        let ids: BTreeSet<u128> = orders.iter().filter_map(confirmed_receivable_id).collect();
         if directory.shards.len() < 2 {
             return Ok(BTreeMap::new());
         }

@@ -4,7 +4,7 @@ use super::all_shards::{describe_ids, sum_bank_account_parts};
 use super::merged_statement::{self, ShardCursors, ShardPage};
 use super::reading_scope::ReadingScope;
 use super::{CallContext, Gateway, malformed_response};
-use crate::directory::command_content::report_operation;
+use crate::directory::command_content::read_operation_for_report;
 use crate::error::ServeError;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::IdKind;
@@ -53,7 +53,7 @@ fn audit_subject(report: &Report) -> String {
 
 /// Hides a customer's limits, and the amounts paid against them, from a caller who may not read their
 /// currency. A customer spans all currencies, but the limits are in one.
-fn hide_limits(scope: &ReadingScope, json: &mut String) {
+fn redact_customer_limits(scope: &ReadingScope, json: &mut String) {
     let Ok(mut agreements) = serde_json::from_str::<AgreementsResponse>(json) else { return };
     let Some(customer) =
         agreements.customer.as_mut().filter(|customer| !scope.allows_ledger_and_product(customer.ledger, 0))
@@ -80,11 +80,12 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<Option<RawJson>>, ServeError> {
         Self::set_audit_subject(|| audit_subject(report));
-        let (mut scope, mut narrowed) = (self.read_scope(report_operation(report)), report.clone());
+        let (mut scope, mut narrowed) =
+            (self.caller_reading_scope(read_operation_for_report(report)), report.clone());
         if let Some(filter) = narrowed.loan_filter()
             && let Some(scope) = scope.take()
         {
-            let mut products = scope.loan_products();
+            let mut products = scope.readable_loan_products();
             products.retain(|product| filter.product_ids.as_ref().is_none_or(|ids| ids.contains(product)));
             filter.product_ids = Some(products);
         }
@@ -99,7 +100,11 @@ impl Gateway {
             Some(scope) => {
                 self.filter_by_scope(&scope, &mut pages, call).await?;
                 if matches!(report, Report::Rules(_)) {
-                    pages.iter_mut().flatten().flatten().for_each(|json| hide_limits(&scope, json));
+                    pages
+                        .iter_mut()
+                        .flatten()
+                        .flatten()
+                        .for_each(|json| redact_customer_limits(&scope, json));
                 }
             }
         }
@@ -156,7 +161,7 @@ impl Gateway {
     ) -> Result<wire::Statement, ServeError> {
         let limit = if request.limit == 0 { LINES_MAX } else { request.limit.min(LINES_MAX) };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        let (mut request, valued_on) = merged_statement::by_booking_date(request);
+        let (mut request, valued_on) = merged_statement::to_booking_date_request(request);
         let (mut lines, mut errors) = (Vec::new(), Vec::new());
         loop {
             let pages = self.fetch_shard_pages(shards, &request, call).await?;
@@ -210,7 +215,7 @@ impl Gateway {
     ) -> Result<Option<wire::LoanStatement>, ServeError> {
         Self::set_audit_subject(|| format!("loan {}", records::wide(request.loan_id)));
         let ids = wire::Ids { ids: request.loan_id.into_iter().collect() };
-        if self.read_scope(Operation::ReadLoans).is_some() {
+        if self.caller_reading_scope(Operation::ReadLoans).is_some() {
             let found = self.lookup_loans(ids.clone(), call).await?.found;
             if found.iter().all(|found| found.json.is_none()) {
                 return Ok(None);
@@ -253,7 +258,7 @@ impl Gateway {
             balance.add(&records::account(account).map_err(|_| malformed_response())?);
         }
         let mut lines = balance.into_lines();
-        if let Some(scope) = self.read_scope(Operation::ReadSums) {
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadSums) {
             lines.retain(|line| scope.allows_ledger_and_product(line.ledger, 0));
         }
         Ok(wire::GeneralLedger { lines: lines.iter().map(reports::line_message).collect() })
@@ -262,8 +267,10 @@ impl Gateway {
     /// Returns the loan portfolio of all shards.
     pub(crate) async fn read_loan_portfolio(&self, call: &CallContext) -> Result<Portfolio, ServeError> {
         let mut total: Option<Portfolio> = None;
-        let scope = self.read_scope(Operation::ReadSums);
-        for (_group, mut part) in self.query_all_as::<wire::Portfolio>(&ShardQuery::Portfolio, call).await? {
+        let scope = self.caller_reading_scope(Operation::ReadSums);
+        for (_group, mut part) in
+            self.query_all_shards_and_decode::<wire::Portfolio>(&ShardQuery::Portfolio, call).await?
+        {
             if let Some(scope) = &scope {
                 part.products.retain(|product| scope.allows_product(product.product_id, product.ledger));
             }
@@ -287,7 +294,7 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<DayEndStatus, ServeError> {
-        merge_day_ends(self.query_reachable(&ShardQuery::DayEndStatus, call).await?)
+        merge_day_ends(self.query_reachable_shards(&ShardQuery::DayEndStatus, call).await?)
     }
 }
 

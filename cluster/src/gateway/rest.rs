@@ -25,7 +25,7 @@ mod schemas;
 mod workflows;
 
 use crate::config::REQUEST_MB_MAX;
-use crate::error::{ServeError, client_message, code_headers};
+use crate::error::{ServeError, client_message, error_code_headers};
 use crate::gateway::{CallContext, ExecuteError, Gateway, OVERLOAD_RETRY_DELAY_MS};
 use axum::Router;
 use axum::body::{Body, Bytes, to_bytes};
@@ -43,7 +43,7 @@ use fen_json::{FieldError, FieldPath as Place, Json, quote_large_numbers, write_
 use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
 use parameters::RestQueryParameter;
-use reports::ReportQuery;
+use reports::ParsedQueryString;
 use std::time::Duration;
 use workflows::{workflow_get_route, workflow_post_route};
 
@@ -73,7 +73,7 @@ pub(crate) fn build_rest_router(gateway: Gateway) -> Router {
         .route("/v1/accounts/{id}/balances", account_entries_route("get_account_balances"))
         .route(
             "/v1/accounts/{id}/statement",
-            json_route(parameters::STATEMENT_PARAMETERS, reports::account_statement),
+            json_get_route(parameters::STATEMENT_PARAMETERS, reports::serve_account_statement),
         )
         .route("/v1/transfers", command_route("create_transfers"))
         .route("/v1/transfers/{id}", lookup_route("lookup_transfers"))
@@ -86,34 +86,43 @@ pub(crate) fn build_rest_router(gateway: Gateway) -> Router {
         .route("/v1/products", command_route("put_product"))
         .route("/v1/products/{id}", lookup_route("lookup_products"))
         .route("/v1/deposit-products", command_route("put_deposit_product"))
-        .route("/v1/loans/{what}", post(loan_event))
-        .route("/v1/loans/{what}/statement", json_route(parameters::LOAN_STATEMENT, reports::loan_statement))
-        .route("/v1/day-ends", json_route(&[], reports::day_end_status).merge(command_route("day_end")))
+        .route("/v1/loans/{what}", post(handle_loan_event))
+        .route(
+            "/v1/loans/{what}/statement",
+            json_get_route(parameters::LOAN_STATEMENT_PARAMETERS, reports::serve_loan_statement),
+        )
+        .route("/v1/day-ends", json_get_route(&[], reports::day_end_status).merge(command_route("day_end")))
         .route("/v1/feed", get(reports::stream_change_feed))
-        .route("/v1/general-ledger", json_route(parameters::GENERAL_LEDGER, reports::general_ledger))
-        .route("/v1/portfolio", json_route(&[], reports::serve_portfolio))
+        .route(
+            "/v1/general-ledger",
+            json_get_route(parameters::GENERAL_LEDGER_PARAMETERS, reports::serve_general_ledger),
+        )
+        .route("/v1/portfolio", json_get_route(&[], reports::serve_portfolio))
         .route(
             "/v1/search/transfers",
-            json_route(parameters::SEARCH_TRANSFERS, history::handle_transfer_search),
+            json_get_route(parameters::SEARCH_TRANSFERS_PARAMETERS, history::handle_transfer_search),
         )
-        .route("/v1/search/accounts", json_route(parameters::SEARCH_ACCOUNTS, history::handle_account_search))
-        .route("/v1/turnover", json_route(parameters::TURNOVER_PARAMETERS, history::serve_turnover))
+        .route(
+            "/v1/search/accounts",
+            json_get_route(parameters::SEARCH_ACCOUNTS_PARAMETERS, history::handle_account_search),
+        )
+        .route("/v1/turnover", json_get_route(parameters::TURNOVER_PARAMETERS, history::serve_turnover))
         .route("/v1/export/transfers", get(history::export_transfers))
         .route("/v1/export/accounts", get(history::export_accounts))
         .route(
             "/v1/proof/heads",
-            json_route(parameters::HISTORY_HEADS_PARAMETERS, history::handle_history_heads),
+            json_get_route(parameters::HISTORY_HEADS_PARAMETERS, history::handle_history_heads),
         )
         .route(
             "/v1/proof/inclusion",
-            json_route(parameters::INCLUSION_PROOF_PARAMETERS, history::handle_inclusion_proof),
+            json_get_route(parameters::INCLUSION_PROOF_PARAMETERS, history::handle_inclusion_proof),
         )
         .route(
             "/v1/proof/consistency",
-            json_route(parameters::CONSISTENCY_PROOF_PARAMETERS, history::handle_consistency_proof),
+            json_get_route(parameters::CONSISTENCY_PROOF_PARAMETERS, history::handle_consistency_proof),
         )
-        .route("/v1/trial-balance", json_route(&[], reports::trial_balance))
-        .route("/v1/openapi.json", get(openapi::serve_description))
+        .route("/v1/trial-balance", json_get_route(&[], reports::serve_trial_balance))
+        .route("/v1/openapi.json", get(openapi::serve_openapi_document))
         .layer(from_fn(apply_number_encoding))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .method_not_allowed_fallback(async || {
@@ -128,16 +137,18 @@ pub(crate) fn build_rest_router(gateway: Gateway) -> Router {
 
 /// Builds the router for customer records, access control, documents and payment files.
 fn bank_routes() -> Router<Gateway> {
-    let customer =
-        json_route(&[], customers::lookup_customer).merge(post_route(customers::put_customer_details));
-    let description =
-        json_route(&[], customers::lookup_description).merge(post_route(customers::put_description));
-    let notes = json_route(&[], customers::list_contact_notes).merge(post_route(customers::add_contact_note));
+    let customer = json_get_route(&[], customers::lookup_customer)
+        .merge(json_post_route(customers::put_customer_details));
+    let description = json_get_route(&[], customers::lookup_payment_description)
+        .merge(json_post_route(customers::put_payment_description));
+    let notes = json_get_route(&[], customers::list_contact_notes)
+        .merge(json_post_route(customers::add_contact_note));
     let vouchers = workflow_get_route(parameters::DATE_RANGE_PARAMETERS, general_ledger::list_vouchers)
         .merge(workflow_post_route(&[], general_ledger::post_voucher));
-    let statement = workflow_get_route(parameters::STATEMENT_DOCUMENT, workflows::download_statement);
+    let statement =
+        workflow_get_route(parameters::STATEMENT_DOCUMENT_PARAMETERS, workflows::download_statement);
     let files = workflow_get_route(&[], workflows::list_files)
-        .merge(workflow_post_route(parameters::SUBMIT_FILE, workflows::submit_file));
+        .merge(workflow_post_route(parameters::SUBMIT_FILE_PARAMETERS, workflows::submit_file));
     Router::new()
         .route("/v1/customers/{id}", customer)
         .route("/v1/customers/{id}/erase", workflow_post_route(&[], workflows::erase_customer))
@@ -146,28 +157,28 @@ fn bank_routes() -> Router<Gateway> {
         .route("/v1/vouchers/{id}/reverse", workflow_post_route(&[], general_ledger::reverse_voucher))
         .route(
             "/v1/accounting/balance-sheet",
-            workflow_get_route(parameters::SINGLE_DATE_PARAMETERS, general_ledger::balance_sheet),
+            workflow_get_route(parameters::SINGLE_DATE_PARAMETERS, general_ledger::serve_balance_sheet),
         )
         .route(
             "/v1/accounting/income-statement",
-            workflow_get_route(parameters::DATE_RANGE_PARAMETERS, general_ledger::income_statement),
+            workflow_get_route(parameters::DATE_RANGE_PARAMETERS, general_ledger::serve_income_statement),
         )
         .route(
             "/v1/accounting/journal",
             workflow_get_route(parameters::SINGLE_DATE_PARAMETERS, general_ledger::serve_journal),
         )
-        .route("/v1/customers/search", post_route(customers::search_customers))
+        .route("/v1/customers/search", json_post_route(customers::search_customers))
         .route("/v1/transfers/{id}/description", description)
-        .route("/v1/proposals", json_route(parameters::PROPOSAL_LIST_PARAMETERS, access::list_proposals))
-        .route("/v1/proposals/{id}", json_route(&[], access::lookup_proposal))
-        .route("/v1/proposals/{id}/approve", post_route(access::handle_approve_proposal))
-        .route("/v1/proposals/{id}/withdraw", post_route(access::handle_withdraw_proposal))
+        .route("/v1/proposals", json_get_route(parameters::PROPOSAL_LIST_PARAMETERS, access::list_proposals))
+        .route("/v1/proposals/{id}", json_get_route(&[], access::lookup_proposal))
+        .route("/v1/proposals/{id}/approve", json_post_route(access::handle_approve_proposal))
+        .route("/v1/proposals/{id}/withdraw", json_post_route(access::handle_withdraw_proposal))
         .route(
             "/v1/grants",
-            json_route(&[], access::list_grants).merge(post_route(access::handle_grant_role)),
+            json_get_route(&[], access::list_grants).merge(json_post_route(access::handle_grant_role)),
         )
-        .route("/v1/grants/revoke", post_route(access::handle_revoke_role))
-        .route("/v1/audit", json_route(parameters::AUDIT_PARAMETERS, access::query_audit_stream))
+        .route("/v1/grants/revoke", json_post_route(access::handle_revoke_role))
+        .route("/v1/audit", json_get_route(parameters::AUDIT_PARAMETERS, access::query_audit_stream))
         .route("/v1/accounts/{id}/documents/statement", statement)
         .route(
             "/v1/loans/{what}/documents/schedule",
@@ -188,7 +199,7 @@ fn bank_routes() -> Router<Gateway> {
         .route("/v1/payment-files/{id}/resume", workflow_post_route(&[], workflows::resume_file))
         .route(
             "/v1/payment-files/{id}/report",
-            workflow_get_route(parameters::FILE_REPORT, workflows::file_report),
+            workflow_get_route(parameters::FILE_REPORT_PARAMETERS, workflows::download_payment_file_report),
         )
 }
 
@@ -251,11 +262,11 @@ pub(crate) fn error_response_for_status(status: StatusCode, field: &str, reason:
         408 | 500.. => ErrorCode::Unavailable,
         _ => ErrorCode::InvalidRequest,
     };
-    coded_error(status, code, field, reason)
+    error_response_with_code(status, code, field, reason)
 }
 
 /// Builds an error response: `{"error": {"field", "reason", "code"}}` and the code's own field, if any.
-fn coded_error(status: StatusCode, code: ErrorCode, field: &str, reason: &str) -> Response {
+fn error_response_with_code(status: StatusCode, code: ErrorCode, field: &str, reason: &str) -> Response {
     let mut body = "{\"error\":{\"field\":".to_owned();
     write_json_string(&mut body, field);
     body.push_str(",\"reason\":");
@@ -270,12 +281,12 @@ fn coded_error(status: StatusCode, code: ErrorCode, field: &str, reason: &str) -
     }
     body.push_str("}}");
     let mut response = json_response_with_status(status, body);
-    response.headers_mut().extend(code_headers(code));
+    response.headers_mut().extend(error_code_headers(code));
     response
 }
 
 /// Handles an unknown path. gRPC calls get a gRPC status instead of JSON.
-pub(crate) async fn not_found(headers: HeaderMap) -> Response {
+pub(crate) async fn handle_unknown_path(headers: HeaderMap) -> Response {
     let kind = headers.get(header::CONTENT_TYPE);
     if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
         return tonic::Status::unimplemented("unknown method").into_http();
@@ -311,7 +322,7 @@ fn error_response(failure: &ExecuteError) -> Response {
         | ServeError::Unavailable(_)
         | ServeError::ShardUnavailable { .. } => StatusCode::SERVICE_UNAVAILABLE,
     };
-    let mut response = coded_error(status, failure.code(), "", &failure.to_string());
+    let mut response = error_response_with_code(status, failure.code(), "", &failure.to_string());
     if status == StatusCode::SERVICE_UNAVAILABLE {
         // `Retry-After` has a resolution of seconds, so a second header gives the precise delay.
         response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
@@ -344,7 +355,7 @@ async fn execute_command(
         Err(reason) => error_response(&reason),
         Ok(reply) => {
             let mut response = render(reply);
-            if let Some(age) = call.age_ms() {
+            if let Some(age) = call.staleness_ms() {
                 response.headers_mut().insert(AGE_KEY, HeaderValue::from(age));
             }
             response
@@ -357,7 +368,7 @@ fn ok_json(reply: String) -> Response {
 }
 
 /// Responds with the single result of a reply, or 404 if there is none.
-fn single_result(reply: &str) -> Response {
+fn single_result_response(reply: &str) -> Response {
     let results =
         reply.find("\"results\":[").and_then(|offset| reply.get(offset + 11..reply.len().checked_sub(2)?));
     match results {
@@ -367,7 +378,7 @@ fn single_result(reply: &str) -> Response {
 }
 
 async fn execute_body_as_op(op: &str, gateway: &Gateway, headers: &HeaderMap, body: &[u8]) -> Response {
-    execute_command(gateway, headers, commands::from_body(op, body), ok_json).await
+    execute_command(gateway, headers, commands::parse_command_from_body(op, body), ok_json).await
 }
 
 async fn handle_exec_line(
@@ -376,7 +387,9 @@ async fn handle_exec_line(
     FullBody(body): FullBody,
 ) -> Response {
     match std::str::from_utf8(&body) {
-        Ok(line) => execute_command(&gateway, &headers, commands::from_line(line), ok_json).await,
+        Ok(line) => {
+            execute_command(&gateway, &headers, commands::parse_command_from_line(line), ok_json).await
+        }
         Err(_) => error_response_for_status(StatusCode::BAD_REQUEST, "", "the body is not UTF-8"),
     }
 }
@@ -395,7 +408,7 @@ struct JsonEndpointRequest<'a> {
     call: &'a CallContext,
     /// The id in the path, if there is one.
     id: &'a str,
-    query: &'a ReportQuery<'a>,
+    query: &'a ParsedQueryString<'a>,
     /// Empty for a GET request.
     body: &'a [u8],
 }
@@ -404,7 +417,7 @@ struct JsonEndpointRequest<'a> {
 type JsonEndpointResponse<'a> = BoxFuture<'a, Result<Option<String>, ExecuteError>>;
 
 /// Creates a GET handler that returns JSON and accepts the given query parameters.
-fn json_route(
+fn json_get_route(
     parameters: &'static [RestQueryParameter],
     handler: fn(JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_>,
 ) -> MethodRouter<Gateway> {
@@ -415,7 +428,7 @@ fn json_route(
                     headers: HeaderMap| {
             let call = &call_from_headers(&headers);
             let id = path.iter().next().map_or("", |(_, id)| id);
-            let result = match ReportQuery::from_query_string(query.as_deref(), parameters) {
+            let result = match ParsedQueryString::from_query_string(query.as_deref(), parameters) {
                 Ok(query) => {
                     handler(JsonEndpointRequest { gateway: &gateway, call, id, query: &query, body: &[] })
                         .await
@@ -428,7 +441,9 @@ fn json_route(
 }
 
 /// Creates a POST handler that returns JSON and accepts no query parameters.
-fn post_route(handler: fn(JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_>) -> MethodRouter<Gateway> {
+fn json_post_route(
+    handler: fn(JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_>,
+) -> MethodRouter<Gateway> {
     post(
         async move |State(gateway): State<Gateway>,
                     path: RawPathParams,
@@ -437,7 +452,7 @@ fn post_route(handler: fn(JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_>) 
                     FullBody(body): FullBody| {
             let call = &call_from_headers(&headers);
             let id = path.iter().next().map_or("", |(_, id)| id);
-            let result = match ReportQuery::from_query_string(query.as_deref(), &[]) {
+            let result = match ParsedQueryString::from_query_string(query.as_deref(), &[]) {
                 Ok(query) => {
                     handler(JsonEndpointRequest { gateway: &gateway, call, id, query: &query, body: &body })
                         .await
@@ -450,7 +465,7 @@ fn post_route(handler: fn(JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_>) 
 }
 
 /// Executes a command that lists records of an account. Returns `None` if the account does not exist.
-async fn list_of_account(
+async fn list_account_records(
     gateway: &Gateway,
     call: &CallContext,
     account: u128,
@@ -466,7 +481,7 @@ async fn list_of_account(
     Ok(Some(reply))
 }
 
-async fn loan_event(
+async fn handle_loan_event(
     State(gateway): State<Gateway>,
     Path(op): Path<String>,
     headers: HeaderMap,
@@ -489,7 +504,10 @@ async fn lookup_one(op: &str, gateway: &Gateway, headers: &HeaderMap, id: &str) 
     if let Err(invalid) = fen_json::id(&Json::Text(id.into()), &Place::Root.field("id")) {
         return error_response(&ExecuteError::Invalid(invalid));
     }
-    execute_command(gateway, headers, commands::lookup_command(op, id), |reply| single_result(&reply)).await
+    execute_command(gateway, headers, commands::build_lookup_command(op, id), |reply| {
+        single_result_response(&reply)
+    })
+    .await
 }
 
 fn lookup_route(op: &'static str) -> MethodRouter<Gateway> {
@@ -498,7 +516,7 @@ fn lookup_route(op: &'static str) -> MethodRouter<Gateway> {
                     Path(id): Path<String>,
                     RawQuery(query): RawQuery,
                     headers: HeaderMap| {
-            match ReportQuery::from_query_string(query.as_deref(), &[]) {
+            match ParsedQueryString::from_query_string(query.as_deref(), &[]) {
                 Ok(_nothing) => lookup_one(op, &gateway, &headers, &id).await,
                 Err(invalid) => error_response(&invalid),
             }
@@ -515,7 +533,7 @@ async fn serve_report(
     headers: HeaderMap,
 ) -> Response {
     let parameters = parameters::report_query_parameters(route.form);
-    let query = match ReportQuery::from_query_string(query.as_deref(), &parameters) {
+    let query = match ParsedQueryString::from_query_string(query.as_deref(), &parameters) {
         Ok(query) => query,
         Err(invalid) => return error_response(&invalid),
     };
@@ -525,14 +543,14 @@ async fn serve_report(
             let values = parameters.iter().filter_map(|parameter| {
                 Some((
                     parameter.name,
-                    commands::parameter_value(
+                    commands::query_value_to_json(
                         query.parameter_text(parameter.name)?,
                         parameter.kind == "bool",
                     ),
                 ))
             });
-            let command = commands::report_command(route.op, path_id, values.collect());
-            execute_command(&gateway, &headers, command, |reply| single_result(&reply)).await
+            let command = commands::build_report_command(route.op, path_id, values.collect());
+            execute_command(&gateway, &headers, command, |reply| single_result_response(&reply)).await
         }
         ReportParameters::Ids => lookup_one(route.op, &gateway, &headers, path_id).await,
         ReportParameters::Nothing => {
@@ -550,7 +568,10 @@ async fn serve_report(
                 Ok(account) => {
                     let command = commands::account_report_command(route.op, account);
                     let call = call_from_headers(&headers);
-                    reports::json_response(list_of_account(&gateway, &call, account, command).await, &call)
+                    reports::json_response(
+                        list_account_records(&gateway, &call, account, command).await,
+                        &call,
+                    )
                 }
             }
         }
@@ -575,8 +596,8 @@ fn account_entries_route(op: &'static str) -> MethodRouter<Gateway> {
             if let Err(invalid) = reports::parse_limit(limit) {
                 return error_response(&invalid);
             }
-            let command = commands::account_filter(op, &id, &query);
-            let result = list_of_account(&gateway, &call, account, command).await;
+            let command = commands::parse_account_filter_command(op, &id, &query);
+            let result = list_account_records(&gateway, &call, account, command).await;
             let result = result.map_err(|reason| match reason {
                 ExecuteError::Invalid(FieldError { field, reason }) => {
                     let field = field.strip_prefix("filter.").map_or_else(|| field.clone(), str::to_owned);

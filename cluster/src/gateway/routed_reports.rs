@@ -1,6 +1,6 @@
 //! Sends each report only to the shards that own its subjects.
 
-use super::locate::locates_by_home;
+use super::locate::should_locate_by_home_shard;
 use super::{CallContext, Gateway, malformed_response};
 use crate::error::ServeError;
 use crate::node::router::gather::require_all_parts;
@@ -59,32 +59,32 @@ impl Gateway {
                     .fetch_documents_by_account(ids, |ids| Report::Rules(to_account_ids(ids)), call)
                     .await;
             }
-            Report::Loans(ids) if locates_by_home(&directory) => {
+            Report::Loans(ids) if should_locate_by_home_shard(&directory) => {
                 return self.fetch_documents_by_id(IdKind::Loan, ids, Report::Loans, call).await;
             }
-            Report::LoanQuote(request) if locates_by_home(&directory) => {
+            Report::LoanQuote(request) if should_locate_by_home_shard(&directory) => {
                 return self
                     .fetch_documents_by_id(IdKind::Loan, &[request.loan_id], |_| report.clone(), call)
                     .await;
             }
-            Report::LoanPreview(request) if locates_by_home(&directory) => {
+            Report::LoanPreview(request) if should_locate_by_home_shard(&directory) => {
                 return self
                     .fetch_documents_by_id(IdKind::Loan, &[request.loan_id], |_| report.clone(), call)
                     .await;
             }
-            Report::TakingsLoans(ids) if locates_by_home(&directory) => {
+            Report::TakingsLoans(ids) if should_locate_by_home_shard(&directory) => {
                 return self.fetch_documents_by_id(IdKind::Loan, ids, Report::TakingsLoans, call).await;
             }
-            Report::LoanSecurity(ids) if locates_by_home(&directory) => {
+            Report::LoanSecurity(ids) if should_locate_by_home_shard(&directory) => {
                 return self.fetch_documents_by_id(IdKind::Loan, ids, Report::LoanSecurity, call).await;
             }
-            Report::CollectionCases(ids) if locates_by_home(&directory) => {
+            Report::CollectionCases(ids) if should_locate_by_home_shard(&directory) => {
                 return self.fetch_documents_by_id(IdKind::Loan, ids, Report::CollectionCases, call).await;
             }
-            Report::Decisions(ids) if locates_by_home(&directory) => {
+            Report::Decisions(ids) if should_locate_by_home_shard(&directory) => {
                 return self.fetch_documents_by_id(IdKind::Decision, ids, Report::Decisions, call).await;
             }
-            Report::Receivables(ids) if locates_by_home(&directory) => {
+            Report::Receivables(ids) if should_locate_by_home_shard(&directory) => {
                 return self.fetch_documents_by_id(IdKind::Receivable, ids, Report::Receivables, call).await;
             }
             Report::AccountLoans(account)
@@ -94,7 +94,9 @@ impl Gateway {
                     .await?
             }
             // Every shard has all products.
-            Report::DepositProducts(()) => self.query_reachable(&report_to_shard_query(report), call).await?,
+            Report::DepositProducts(()) => {
+                self.query_reachable_shards(&report_to_shard_query(report), call).await?
+            }
             Report::Deposits(_)
             | Report::Rules(_)
             | Report::Loans(_)

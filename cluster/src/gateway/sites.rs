@@ -29,7 +29,7 @@ fn is_served_when_fenced(call: &str) -> bool {
 }
 
 /// Returns the reason why this site rejects a call, if it does.
-pub(super) fn rejection_reason(context: &NodeContext, call: &str) -> Option<String> {
+pub(super) fn site_rejection_reason(context: &NodeContext, call: &str) -> Option<String> {
     context
         .router
         .site_fence()
@@ -38,7 +38,7 @@ pub(super) fn rejection_reason(context: &NodeContext, call: &str) -> Option<Stri
 }
 
 /// Adds a standby site's replication lag to the staleness header of a response.
-pub(super) fn add_staleness(context: &NodeContext, response: &mut Response) {
+pub(super) fn add_standby_lag_to_staleness(context: &NodeContext, response: &mut Response) {
     let Some(standby) = context.standby_status(&context.router.directory()) else { return };
     let replica_age_ms =
         response.headers().get(AGE_KEY).and_then(|age| age.to_str().ok()?.parse::<u64>().ok());
@@ -53,7 +53,7 @@ pub(super) fn add_standby_gauges(context: &NodeContext, gauges: &mut GaugeWriter
     if let Some(standby) = context.standby_status(&context.router.directory()) {
         let help = "On a standby site: age of the oldest change that has not been replicated yet";
         let site = format_extra_label("site", &standby.site);
-        gauges.put_labelled(
+        gauges.write_labelled_gauge(
             "fen_standby_behind_seconds",
             help,
             site,
@@ -61,7 +61,7 @@ pub(super) fn add_standby_gauges(context: &NodeContext, gauges: &mut GaugeWriter
         );
     }
     if context.router.site_fence().is_some() {
-        gauges.put_single(
+        gauges.write_single_gauge(
             "fen_site_fenced",
             "1 if this site is fenced because another site has taken over",
             1,
@@ -73,7 +73,7 @@ impl Gateway {
     async fn change_site(&self, change: SiteChange, call: &CallContext) -> Result<(), ServeError> {
         let change = DirectoryChange::Site(Box::new(change));
         self.context.router.submit_directory_change(&change, call.deadline).await?;
-        self.context.router.latest_directory(call.deadline).await.map(drop)
+        self.context.router.read_latest_directory(call.deadline).await.map(drop)
     }
 
     /// Promotes the standby site, or records the request until a second operator approves it.
@@ -83,7 +83,8 @@ impl Gateway {
         accept_data_loss: bool,
         call: &CallContext,
     ) -> Result<(), Status> {
-        let directory = self.context.router.latest_directory(call.deadline).await.map_err(to_grpc_status)?;
+        let directory =
+            self.context.router.read_latest_directory(call.deadline).await.map_err(to_grpc_status)?;
         if directory.standby.is_none()
             && directory.takeover.as_ref().is_some_and(|takeover| takeover.site == request.site)
         {
@@ -102,8 +103,10 @@ impl Gateway {
             .await
             .map_err(to_grpc_status)?;
         let directory = self.context.router.directory();
-        let awaits_approval =
-            directory.standby.as_ref().is_some_and(|standby| !standby.is_promoted(accept_data_loss));
+        let awaits_approval = directory
+            .standby
+            .as_ref()
+            .is_some_and(|standby| !standby.is_promotion_approved(accept_data_loss));
         if awaits_approval && directory.access.enforcement_mode() == EnforcementMode::Closed {
             return Err(Status::permission_denied(
                 "awaiting approval: a second operator must run the same command within an hour",

@@ -26,7 +26,7 @@ use crate::clock::ProposalClock as _;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::peer_request::cut::{CutPart, CutRequest, InFlightTransfer, InFlightTransfers};
+use crate::peer_request::cut::{CutRequest, InFlightTransfer, InFlightTransfers, ShardStateAtCut};
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::books::cut::sum_by_ledger;
 use crate::shard::kind;
@@ -52,7 +52,7 @@ const CUT_LEAD_GROWTH_FACTOR: u32 = 3;
 const CUT_LEAD_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The part of each shard in a cut.
-type CutPartsByShard = BTreeMap<GroupId, CutPart>;
+type CutPartsByShard = BTreeMap<GroupId, ShardStateAtCut>;
 
 /// The accounts that each shard returned, with their indexes in the request.
 type AccountParts = Vec<(Vec<usize>, wire::Accounts)>;
@@ -79,11 +79,11 @@ impl Gateway {
         if ids.ids.len() > EVENTS_MAX {
             return Err(ServeError::Rejected(format!("a snapshot read takes at most {EVENTS_MAX} accounts")));
         }
-        if let Some(reason) = self.cut_obstacle(call).await? {
+        if let Some(reason) = self.cut_unavailable_reason(call).await? {
             return Err(ServeError::Rejected(format!("a snapshot read is not available: {reason}")));
         }
         let read = CutRead { query: ShardQuery::AccountsAtCut, accounts: Some(ids) };
-        let part = |part: CutPart| {
+        let part = |part: ShardStateAtCut| {
             let accounts: BTreeMap<u128, wire::Account> =
                 part.accounts.into_iter().map(|account| (wide(account.id), account)).collect();
             let found = ids.ids.iter().enumerate().filter_map(|(index, id)| {
@@ -107,7 +107,7 @@ impl Gateway {
             Some(_past_day) => None,
         };
         let Some(cut) = cut else {
-            let mut parts = self.query_all_as(&query, call).await?;
+            let mut parts = self.query_all_shards_and_decode(&query, call).await?;
             // Until the upgrade, every node reports the same lines, whichever release it runs.
             // A day that was closed before it keeps its figures.
             let directory = self.context.router.directory();
@@ -117,19 +117,19 @@ impl Gateway {
             }
             return Ok(parts);
         };
-        let part = |part: CutPart| wire::GeneralLedgerPart { lines: part.lines, own: part.accounts };
+        let part = |part: ShardStateAtCut| wire::GeneralLedgerPart { lines: part.lines, own: part.accounts };
         Ok(cut.into_iter().map(|(group, cut_part)| (group, part(cut_part))).collect())
     }
 
     /// Returns each shard's part of the totals by ledger.
-    pub(super) async fn totals_parts(
+    pub(super) async fn ledger_totals_by_shard(
         &self,
         call: &CallContext,
     ) -> Result<Vec<(GroupId, wire::TrialBalance)>, ServeError> {
         let Some(cut) = self.sums_at_cut(ShardQuery::TotalsAtCut, call).await? else {
-            return self.query_all_as(&ShardQuery::Totals, call).await;
+            return self.query_all_shards_and_decode(&ShardQuery::Totals, call).await;
         };
-        let part = |(group, part): (GroupId, CutPart)| {
+        let part = |(group, part): (GroupId, ShardStateAtCut)| {
             let accounts: Result<Vec<_>, _> = part.accounts.iter().map(records::account).collect();
             let mut ledgers = part.totals;
             ledgers.extend(sum_by_ledger(accounts.map_err(|_| malformed_response())?.into_iter()));
@@ -161,7 +161,7 @@ impl Gateway {
     }
 
     /// Returns why the cluster cannot provide a cut, if it cannot.
-    async fn cut_obstacle(&self, call: &CallContext) -> Result<Option<String>, ServeError> {
+    async fn cut_unavailable_reason(&self, call: &CallContext) -> Result<Option<String>, ServeError> {
         if let Some(reason) = self.context.router.read_only_reason() {
             return Ok(Some(reason));
         }
@@ -182,7 +182,7 @@ impl Gateway {
                 let (directory, started) = (self.context.router.directory(), Instant::now());
                 match self.attempt_cut(read, &directory, lead, call).await {
                     Ok(mut cut) => {
-                        self.adjust_payers(&mut cut, &directory, call).await?;
+                        self.align_payers_with_payees(&mut cut, &directory, call).await?;
                         return Ok(cut);
                     }
                     Err(ServeError::Busy)
@@ -218,16 +218,16 @@ impl Gateway {
             let response = tokio::select! {
                 biased;
                 response = self.read_shard(group, &query, call) => response?,
-                Err(error) = self.close_cut(group, (log_time, due), call) => return Err(error),
+                Err(error) = self.advance_log_time_past_cut(group, (log_time, due), call) => return Err(error),
             };
-            let part: CutPart = peer_request::decode_message(response)?;
+            let part: ShardStateAtCut = peer_request::decode_message(response)?;
             if part.is_missed { Err(ServeError::Busy) } else { Ok((group, part)) }
         });
         Ok(try_join_all(reads).await?.into_iter().collect())
     }
 
     /// Once a cut is due, appends an entry with a later log time to a shard's log.
-    async fn close_cut(
+    async fn advance_log_time_past_cut(
         &self,
         group: GroupId,
         (log_time, due): (u64, Instant),
@@ -242,7 +242,7 @@ impl Gateway {
 
     /// Replaces the payer's side of each transfer in flight with the payee's side. A transfer to a shard
     /// outside the cut is left as it is.
-    async fn adjust_payers(
+    async fn align_payers_with_payees(
         &self,
         cut: &mut CutPartsByShard,
         directory: &Directory,
@@ -259,7 +259,7 @@ impl Gateway {
         let mut lookups = Vec::new();
         for (target, transfers) in by_target {
             if let Some(part) = cut.get(&target) {
-                lookups.push(self.both_sides(target, part.clock, transfers, call));
+                lookups.push(self.pair_payer_and_payee_sides(target, part.clock, transfers, call));
             }
         }
         let sides = try_join_all(lookups).await?;
@@ -268,14 +268,16 @@ impl Gateway {
             accounts.map(|account| (wide(account.id), account)).collect();
         for (at_payer, at_payee) in sides.into_iter().flatten() {
             let payer = accounts.get_mut(&wide(at_payer.payer)).ok_or_else(malformed_response)?;
-            payer.debits_pending = replace_part(payer.debits_pending, at_payer.pending, at_payee.pending)?;
-            payer.debits_posted = replace_part(payer.debits_posted, at_payer.posted, at_payee.posted)?;
+            payer.debits_pending =
+                replace_balance_component(payer.debits_pending, at_payer.pending, at_payee.pending)?;
+            payer.debits_posted =
+                replace_balance_component(payer.debits_posted, at_payer.posted, at_payee.posted)?;
         }
         Ok(())
     }
 
     /// Pairs the payer's side of each transfer with its side on the target shard as of `clock`.
-    async fn both_sides(
+    async fn pair_payer_and_payee_sides(
         &self,
         target: GroupId,
         clock: u64,
@@ -313,7 +315,7 @@ fn accounts_by_shard(directory: &Directory, ids: &wire::Ids) -> BTreeMap<GroupId
 }
 
 /// Replaces one part of a balance with another amount.
-fn replace_part(
+fn replace_balance_component(
     balance: Option<wire::Uint128>,
     old: Option<wire::Uint128>,
     new: Option<wire::Uint128>,

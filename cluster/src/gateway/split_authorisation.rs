@@ -13,8 +13,8 @@ use crate::compat_0_2_0_3::decode_denial;
 use crate::error::ServeError;
 use crate::node::access::record_rejection;
 use crate::peer_request::ShardQuery;
-use crate::shard::books::grants::preview::encode_preview;
-use crate::shard::books::{WRONG_SHARD, parse_rejection};
+use crate::shard::books::grants::preview::encode_access_preview_query;
+use crate::shard::books::{WRONG_SHARD_RESPONSE, parse_rejection};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use fen_access::check::EffectivePermissions;
@@ -34,7 +34,7 @@ fn reverses_loan_event(body: &[u8]) -> bool {
 }
 
 /// Returns whether a shard can reject a part that the gateway has authorised against the same grants.
-fn depends_on_shard(permissions: &EffectivePermissions, kind_number: u16, body: &[u8]) -> bool {
+fn needs_shard_authorization(permissions: &EffectivePermissions, kind_number: u16, body: &[u8]) -> bool {
     let is_scoped =
         |permission| permissions.has_permission(permission) && !permissions.is_unrestricted(permission);
     let resolves = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
@@ -74,7 +74,7 @@ impl Gateway {
             .as_ref()
             .and_then(|principal| directory.access.permission_table().get(principal));
         let is_decided = permissions.is_some_and(|permissions| {
-            !parts.iter().any(|(_, body)| depends_on_shard(permissions, kind_number, body))
+            !parts.iter().any(|(_, body)| needs_shard_authorization(permissions, kind_number, body))
         });
         if is_decided && !caller.is_approved {
             return Ok(());
@@ -82,14 +82,14 @@ impl Gateway {
         let (identity, call) = (identity.encode(), &call.leaders_only());
         let mut previews = Vec::new();
         for (group, body) in parts {
-            let command = encode_preview(&identity, kind_number, body);
+            let command = encode_access_preview_query(&identity, kind_number, body);
             let query = ShardQuery::Authorisation(wire::LoanBatch { command });
             previews.push(async move { self.read_shard(group, &query, call).await });
         }
         let mut rejections = Vec::new();
         for response in join_all(previews).await {
             let response = response?;
-            if &response[..] == WRONG_SHARD {
+            if &response[..] == WRONG_SHARD_RESPONSE {
                 return Err(ServeError::Busy);
             }
             rejections.extend(parse_rejection(&response).map(decode_denial));

@@ -2,7 +2,7 @@
 
 mod chain_ends;
 
-use super::{CallContext, Gateway, malformed_response, not_bootstrapped};
+use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::directory::batch_split::{self, BatchPartsByShard, UnroutedTransfers};
 use crate::directory::command_content::CommandContent;
 use crate::entry_batch::PackedCommand;
@@ -47,15 +47,22 @@ impl Gateway {
         }
         batch_split::reject_clearing_accounts(kind_number, &records).map_err(ServeError::rejected)?;
         let content = CommandContent::Records(kind_number, &records);
-        self.authorize_and_run(content, call, || self.submit_admitted(kind_number, records.clone(), call))
-            .await
+        self.authorize_and_run(content, call, || {
+            self.submit_authorized_records(kind_number, records.clone(), call)
+        })
+        .await
     }
 
-    async fn submit_admitted(&self, kind_number: u16, records: Bytes, call: &CallContext) -> SubmitReply {
+    async fn submit_authorized_records(
+        &self,
+        kind_number: u16,
+        records: Bytes,
+        call: &CallContext,
+    ) -> SubmitReply {
         let events = records.len() / RECORD_BYTES;
         let directory = self.context.router.directory();
         match &directory.shards[..] {
-            [] => Err(not_bootstrapped()),
+            [] => Err(not_bootstrapped_error()),
             [only] if !directory.may_have_clearing() => {
                 let (bytes, leader) =
                     self.submit_to_shard(GroupId(only.group), kind_number, records, call).await?;
@@ -68,7 +75,7 @@ impl Gateway {
                 Ok((batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?, None))
             }
             _several => {
-                let routes = self.route_resolutions(&directory, &records, call).await?;
+                let routes = self.route_posts_and_voids(&directory, &records, call).await?;
                 let rejected = self.unmatched_price_reversals(&directory, &records, call).await?;
                 let split = routes.split_by_shard(&directory, &records, &rejected)?;
                 if split.parts.is_empty() && !split.unrouted.is_empty() {
@@ -87,7 +94,7 @@ impl Gateway {
                     let results = records::unpack_results(&results).unwrap_or_default();
                     results.iter().map(|result| u32::from(result.status)).collect()
                 };
-                self.burn_unmatched(&routes, statuses, call).await?;
+                self.burn_unmatched_event_ids(&routes, statuses, call).await?;
                 Ok((results, None))
             }
         }
@@ -103,7 +110,7 @@ impl Gateway {
     ) -> Result<(Bytes, NodeId), ServeError> {
         let request = PeerRequest::Submit(PackedCommand { kind: kind_number, body });
         let response = self.context.router.request_from_leader(group, &request, call.deadline).await;
-        record_outcome(&response);
+        record_possible_execution(&response);
         let response = response.inspect_err(record_rejection)?;
         call.record_leader(response.leader);
         Ok((response.bytes, response.leader))
@@ -141,7 +148,7 @@ impl Gateway {
         let mut responses = Vec::new();
         for (events, task) in tasks {
             let response = task.await.unwrap_or_else(|error| Err(ServeError::Unavailable(error.to_string())));
-            record_outcome(&response);
+            record_possible_execution(&response);
             responses.push(response.map(|response| (events, response)));
         }
         responses.into_iter().collect::<Result<Vec<_>, _>>().inspect_err(record_rejection)
@@ -154,22 +161,22 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Receipts, ServeError> {
         let content = CommandContent::Records(kind::CREATE_TRANSFERS_WITH_BALANCES, &records);
-        self.authorize_and_run(content, call, || self.receipts_admitted(&records, call)).await
+        self.authorize_and_run(content, call, || self.submit_authorized_with_receipts(&records, call)).await
     }
 
-    async fn receipts_admitted(
+    async fn submit_authorized_with_receipts(
         &self,
         records: &Bytes,
         call: &CallContext,
     ) -> Result<wire::Receipts, ServeError> {
         let directory = self.context.router.directory();
         let events = records.len() / RECORD_BYTES;
-        let routes = self.route_resolutions(&directory, records, call).await?;
+        let routes = self.route_posts_and_voids(&directory, records, call).await?;
         batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records)
             .map_err(ServeError::rejected)?;
         let rejected = self.unmatched_price_reversals(&directory, records, call).await?;
         let split = routes.split_by_shard(&directory, records, &rejected)?;
-        let (parts, unroutable) = split.require_local().map_err(ServeError::rejected)?;
+        let (parts, unroutable) = split.reject_if_cross_shard().map_err(ServeError::rejected)?;
         let mut responses = self.submit_parts(kind::CREATE_TRANSFERS_WITH_BALANCES, parts, call).await?;
         responses.extend(
             unroutable.iter().map(|unroutable| {
@@ -177,8 +184,12 @@ impl Gateway {
             }),
         );
         let receipts = merge_responses(events, &responses, |part: wire::Receipts| part.receipts)?;
-        self.burn_unmatched(&routes, || receipts.iter().map(|receipt| receipt.status).collect(), call)
-            .await?;
+        self.burn_unmatched_event_ids(
+            &routes,
+            || receipts.iter().map(|receipt| receipt.status).collect(),
+            call,
+        )
+        .await?;
         Ok(wire::Receipts { receipts })
     }
 
@@ -189,10 +200,10 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Openings, ServeError> {
         let content = CommandContent::Records(kind::OPEN_ACCOUNTS, &records);
-        self.authorize_and_run(content, call, || self.openings_admitted(&records, call)).await
+        self.authorize_and_run(content, call, || self.submit_authorized_openings(&records, call)).await
     }
 
-    async fn openings_admitted(
+    async fn submit_authorized_openings(
         &self,
         records: &Bytes,
         call: &CallContext,
@@ -212,10 +223,10 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Results, ServeError> {
         let content = CommandContent::Records(kind::SET_LIMITS, &records);
-        self.authorize_and_run(content, call, || self.limits_admitted(&records, call)).await
+        self.authorize_and_run(content, call, || self.submit_authorized_limits(&records, call)).await
     }
 
-    async fn limits_admitted(
+    async fn submit_authorized_limits(
         &self,
         records: &Bytes,
         call: &CallContext,
@@ -271,8 +282,8 @@ impl Gateway {
 }
 
 /// Notes that a shard has executed its part of the caller's request, or may have.
-fn record_outcome<T>(response: &Result<T, ServeError>) {
-    let may_be_executed = response.as_ref().err().is_none_or(ServeError::is_unavailable);
+fn record_possible_execution<T>(response: &Result<T, ServeError>) {
+    let may_be_executed = response.as_ref().err().is_none_or(ServeError::is_outcome_unknown);
     if let Some(caller) = Caller::current().filter(|_| may_be_executed) {
         caller.record_execution();
     }

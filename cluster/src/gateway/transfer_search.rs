@@ -2,7 +2,7 @@
 //!
 //! **Invariant.** An id is reported as missing only if every shard has responded.
 
-use super::{malformed_response, not_bootstrapped};
+use super::{malformed_response, not_bootstrapped_error};
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
@@ -33,7 +33,7 @@ pub(super) async fn search_transfers(
     }
     let directory = router.directory();
     if !directory.is_initialised() {
-        return Err(not_bootstrapped());
+        return Err(not_bootstrapped_error());
     }
     let wire_ids = ids.iter().map(|id| records::halves(id.get()).unwrap_or_default()).collect();
     let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids: wire_ids }));
@@ -64,7 +64,7 @@ pub(super) async fn search_transfers(
     }
     match first_error {
         // An overloaded shard is still serving, so the caller retries instead of leaving it out.
-        Some(error) if grace_end.is_none() || !error.is_unavailable() => Err(error),
+        Some(error) if grace_end.is_none() || !error.is_outcome_unknown() => Err(error),
         Some(_) | None => Ok(found),
     }
 }

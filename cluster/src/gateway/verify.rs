@@ -2,7 +2,7 @@
 //! with each other, and so are shards. Loans are verified in separate calls, a batch at a time, because
 //! folding their events is slow and payments must continue in between.
 
-use super::{CallContext, Gateway, not_bootstrapped};
+use super::{CallContext, Gateway, not_bootstrapped_error};
 use crate::directory::SkippedCommand;
 use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
@@ -41,10 +41,10 @@ impl Gateway {
     ) -> Result<(wire::VerifyReply, Vec<Finding>), ServeError> {
         let directory = self.context.router.directory();
         if !directory.is_initialised() {
-            return Err(not_bootstrapped());
+            return Err(not_bootstrapped_error());
         }
         // Fail immediately if this node's peers reject it.
-        let directory = self.context.router.latest_directory(call.deadline).await?;
+        let directory = self.context.router.read_latest_directory(call.deadline).await?;
         // Start with the slow part, which blocks no other work. On a long history it outlasts a call's
         // deadline, so the client retries.
         let replicas = directory
@@ -72,7 +72,7 @@ impl Gateway {
             reply.members.extend(replicas);
             findings.extend(errors);
         }
-        let registry = self.verify_files(call.deadline).await?;
+        let registry = self.verify_payment_file_registry(call.deadline).await?;
         findings
             .extend(registry.into_iter().map(|error| Finding::new(FindingCode::RegistryInconsistent, error)));
         if directory.shards.len() > 1 {
@@ -98,13 +98,16 @@ impl Gateway {
 
     /// Returns the inconsistencies in the registry of payment files and standing instructions, which the
     /// directory group stores.
-    async fn verify_files(&self, deadline: Instant) -> Result<Vec<String>, ServeError> {
+    async fn verify_payment_file_registry(&self, deadline: Instant) -> Result<Vec<String>, ServeError> {
         let mut errors = Vec::new();
         let mut after = None;
         loop {
             let query = wire::BatchQuery { after, limit: ENTRIES_MAX, ..wire::BatchQuery::default() };
-            let response =
-                self.context.router.request_directory(&PeerRequest::Batches(query), deadline).await?;
+            let response = self
+                .context
+                .router
+                .request_from_directory_leader(&PeerRequest::Batches(query), deadline)
+                .await?;
             let list: wire::BatchList = peer_request::decode_message(response)?;
             if list.entries.is_empty() {
                 break;
@@ -124,7 +127,7 @@ impl Gateway {
             let response = self
                 .context
                 .router
-                .request_directory(&PeerRequest::StandingInstructions(query), deadline)
+                .request_from_directory_leader(&PeerRequest::StandingInstructions(query), deadline)
                 .await?;
             let list: wire::StandingList = peer_request::decode_message(response)?;
             let Some(last) = list.instructions.last() else { return Ok(errors) };

@@ -5,7 +5,7 @@
 //! its replica of shard `k` and leads it.
 
 use super::{LocalCluster, LocalError};
-use crate::certificates::write_private;
+use crate::certificates::write_owner_only_file;
 use crate::config::TimingConfig;
 use fen_api::{Client, wire};
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ pub const SHARED_CPU_TIMING: TimingConfig =
 ///
 /// # Errors
 /// Returns an error if a configuration cannot be read or written.
-pub fn set_timing(files: &[PathBuf], timing: &TimingConfig) -> Result<(), LocalError> {
+pub fn write_raft_timing_config(files: &[PathBuf], timing: &TimingConfig) -> Result<(), LocalError> {
     for file in files {
         let io_error = |reason| LocalError::Io { path: file.display().to_string(), reason };
         let text = std::fs::read_to_string(file).map_err(|error| io_error(error.to_string()))?;
@@ -32,7 +32,7 @@ pub fn set_timing(files: &[PathBuf], timing: &TimingConfig) -> Result<(), LocalE
             text.parse().map_err(|error: toml::de::Error| io_error(error.to_string()))?;
         let timing = toml::Table::try_from(timing).map_err(|error| io_error(error.to_string()))?;
         config.insert("tempo".to_owned(), timing.into());
-        write_private(file, &config.to_string()).map_err(|error| io_error(error.to_string()))?;
+        write_owner_only_file(file, &config.to_string()).map_err(|error| io_error(error.to_string()))?;
     }
     Ok(())
 }
@@ -42,7 +42,7 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Returns an error if a node does not respond.
-    pub async fn led_groups(&self) -> Result<BTreeMap<u32, wire::GroupStatus>, LocalError> {
+    pub async fn group_statuses_from_leaders(&self) -> Result<BTreeMap<u32, wire::GroupStatus>, LocalError> {
         let mut groups = BTreeMap::new();
         for index in 0..self.node_count() {
             let status = self.client_for_node(index)?.status().await?;
@@ -65,12 +65,12 @@ impl LocalCluster {
         let (client, deadline) = (self.client()?, Instant::now() + timeout);
         let nodes: Vec<u64> = self.nodes.iter().map(|node| node.config.node).collect();
         while Instant::now() < deadline {
-            let mut groups = self.led_groups().await?;
+            let mut groups = self.group_statuses_from_leaders().await?;
             let has_leaders = (0..=shards).all(|group| groups.contains_key(&group));
             groups.remove(&0);
             if has_leaders
                 && client.plan().await?.is_empty()
-                && !request_moves(&client, &nodes, &groups).await
+                && !request_rebalancing_moves(&client, &nodes, &groups).await
             {
                 return Ok(true);
             }
@@ -82,10 +82,14 @@ impl LocalCluster {
 
 /// Requests the outstanding replica moves or, if there are none, the leadership transfers. Returns whether
 /// there were any. A request that fails is repeated in the next round.
-async fn request_moves(client: &Client, nodes: &[u64], shards: &BTreeMap<u32, wire::GroupStatus>) -> bool {
+async fn request_rebalancing_moves(
+    client: &Client,
+    nodes: &[u64],
+    shards: &BTreeMap<u32, wire::GroupStatus>,
+) -> bool {
     let mut replicas = shards.iter().map(|(group, status)| (*group, status.wanted.clone())).collect();
     let mut has_requested = false;
-    while let Some((group, from, to)) = plan_move(nodes, &mut replicas) {
+    while let Some((group, from, to)) = plan_replica_move(nodes, &mut replicas) {
         let _retried = client.move_replica(group, from, to).await;
         has_requested = true;
     }
@@ -108,7 +112,7 @@ fn preferred_leader(nodes: &[u64], group: u32) -> u64 {
 
 /// Finds a replica whose node has at least two more than another node, and moves it there in `replicas`.
 /// Returns the group, the old node and the new node.
-fn plan_move(nodes: &[u64], replicas: &mut BTreeMap<u32, Vec<u64>>) -> Option<(u32, u64, u64)> {
+fn plan_replica_move(nodes: &[u64], replicas: &mut BTreeMap<u32, Vec<u64>>) -> Option<(u32, u64, u64)> {
     let count = |node: u64| replicas.values().filter(|holders| holders.contains(&node)).count();
     let (group, from, to) = replicas.iter().find_map(|(group, holders)| {
         let movable = holders.iter().copied().filter(|node| *node != preferred_leader(nodes, *group));
@@ -135,7 +139,7 @@ mod tests {
                 |group: u32| (0..3).map(|next| u64::from((group - 1 + next) % node_count + 1)).collect();
             let mut replicas: BTreeMap<u32, Vec<u64>> =
                 (1..=shards).map(|group| (group, initial(group))).collect();
-            let moves = std::iter::from_fn(|| plan_move(&nodes, &mut replicas)).count();
+            let moves = std::iter::from_fn(|| plan_replica_move(&nodes, &mut replicas)).count();
             let count = |node: &u64| replicas.values().filter(|holders| holders.contains(node)).count();
             let counts: Vec<usize> = nodes.iter().map(count).collect();
             assert!(counts.iter().max().unwrap() - counts.iter().min().unwrap() <= 1, "{shards}: {counts:?}");

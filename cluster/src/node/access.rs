@@ -47,7 +47,7 @@ const CACHED_USERS_MAX: usize = 4_096;
 /// The state that a node needs to authenticate and audit callers.
 pub(crate) struct NodeAccess {
     node: u64,
-    issuer: Option<keys::WatchedIssuer>,
+    issuer: Option<keys::RefreshingTokenIssuer>,
     audit: Option<AuditLog>,
     /// Limits the reports of would-be rejections to one a minute.
     repeats: LogRateLimiter,
@@ -279,7 +279,7 @@ pub(crate) fn attach_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
 }
 
 /// Wraps a change with its requester, if there is one. Grant changes carry the requester themselves.
-pub(crate) fn attach_requester<'a>(
+pub(crate) fn attach_requester_to_change<'a>(
     change: &'a DirectoryChange,
     directory: &Directory,
 ) -> Cow<'a, DirectoryChange> {

@@ -33,7 +33,9 @@ pub use fen_encryption::Keys;
 use fen_encryption::keys;
 pub use fetch::{BackupOutcome, SnapshotSource, take_and_verify_backup, take_backup};
 pub use point_in_time::{InvalidTimestamp, RestorePoint, is_archived_without};
-pub use restore::{RestoreOutcome, is_partially_restored, restore, restore_standby, restore_until};
+pub use restore::{
+    RestoreOutcome, is_partially_restored, restore, restore_standby, restore_to_point_in_time,
+};
 pub use shard_recovery::{RecoveredShard, RecoveredTransfer, ShardRecoveryRequest, recover_shard};
 pub use span::{RestorableSpan, find_restorable_span};
 
@@ -181,7 +183,7 @@ impl BackupDirectory {
 
     /// Returns whether a file of this size is stored correctly. If `is_valid` is given, the contents are also
     /// verified and must be encrypted with the newest key.
-    fn has_file(&self, path: &Path, size: u64, is_valid: Option<&ContentCheck<'_>>) -> bool {
+    fn has_valid_file(&self, path: &Path, size: u64, is_valid: Option<&ContentCheck<'_>>) -> bool {
         let stored_size = size + self.keys.as_ref().map_or(0, |_| keys::SEAL_OVERHEAD_BYTES);
         let is_newest = || match &self.keys {
             Some(keys) => self.storage.read(path).is_ok_and(|bytes| keys.is_newest(&bytes)),
@@ -191,15 +193,15 @@ impl BackupDirectory {
             is_newest() && self.read(path).is_ok_and(|bytes| is_valid(&bytes))
         };
         self.storage.file_size(path).is_ok_and(|size| size == stored_size)
-            && is_valid.map_or_else(|| self.has_key_of(path), verify)
+            && is_valid.map_or_else(|| self.has_decryption_key_for(path), verify)
     }
 
     /// Returns whether a file's key is among the given keys. Otherwise a backup that depends on the file
     /// could not be restored.
-    fn has_key_of(&self, path: &Path) -> bool {
+    fn has_decryption_key_for(&self, path: &Path) -> bool {
         let Some(keys) = &self.keys else { return true };
         self.storage
-            .read_start(path, keys::SEAL_OVERHEAD_BYTES)
+            .read_file_prefix(path, keys::SEAL_OVERHEAD_BYTES)
             .is_ok_and(|header| !keys.lacks_key_for(&header))
     }
 
@@ -238,15 +240,16 @@ impl BackupDirectory {
 
     /// Stores bytes under their hash. These files are re-encrypted with a newer key only when all others are,
     /// and last, so keys that decrypt the cluster directory can decrypt the whole backup.
-    fn store_contents(&self, bytes: &[u8], scope: VerificationScope) -> Result<String, BackupError> {
+    fn store_by_hash(&self, bytes: &[u8], scope: VerificationScope) -> Result<String, BackupError> {
         let hash = sha256_hex(bytes);
         let path = self.contents_list_path(&hash);
         let is_same: &ContentCheck<'_> = &|stored| stored == bytes;
         let size = bytes.len() as u64;
         let is_stored = match scope {
-            VerificationScope::All => self.has_file(&path, size, Some(is_same)),
+            VerificationScope::All => self.has_valid_file(&path, size, Some(is_same)),
             VerificationScope::Daily(_) => {
-                self.has_file(&path, size, None) && self.read(&path).is_ok_and(|stored| is_same(&stored))
+                self.has_valid_file(&path, size, None)
+                    && self.read(&path).is_ok_and(|stored| is_same(&stored))
             }
         };
         if !is_stored {
@@ -255,7 +258,7 @@ impl BackupDirectory {
         Ok(hash)
     }
 
-    fn read_contents(&self, hash: &str) -> Result<Vec<u8>, BackupError> {
+    fn read_by_hash(&self, hash: &str) -> Result<Vec<u8>, BackupError> {
         let path = self.contents_list_path(hash);
         let bytes = self.read(&path)?;
         if sha256_hex(&bytes) == hash {

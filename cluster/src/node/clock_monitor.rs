@@ -79,7 +79,7 @@ pub(crate) async fn monitor_clock_skew(router: ShardRouter) {
             clocks.accept_system_time();
         }
         if is_skewed != was_skewed {
-            let ahead_ms = clocks.ahead_ms();
+            let ahead_ms = clocks.offset_from_median_ms();
             if is_skewed {
                 tracing::error!(
                     ahead_ms,
@@ -106,7 +106,7 @@ async fn step_down_if_skewed<M: StateMachine>(
     let is_skewed = clocks.is_skewed(local, &status.voters);
     group.set_election_enabled(!is_skewed);
     if is_skewed && status.is_leader {
-        let offsets = clocks.offsets_ms();
+        let offsets = clocks.peer_offsets_ms();
         // The voters that are far from this node are the ones that agree with each other.
         let has_correct_clock =
             |node: &NodeId| offsets.get(&node.0).is_some_and(|ms| ms.abs() > SKEW_MAX_NS / 1_000_000);

@@ -96,14 +96,14 @@ impl PeerClockMonitor {
     }
 
     /// Returns how far each recently sampled peer is ahead of this node, in milliseconds.
-    pub(crate) fn offsets_ms(&self) -> BTreeMap<u64, i64> {
+    pub(crate) fn peer_offsets_ms(&self) -> BTreeMap<u64, i64> {
         let samples = lock_ignoring_poison(&self.samples);
         let fresh = samples.iter().filter(|(_, samples)| samples.at.elapsed() < SAMPLE_AGE_MAX);
         fresh.map(|(node, samples)| (*node, samples.ahead_ns / 1_000_000)).collect()
     }
 
     /// Returns the id of a peer's data directory, if the peer was sampled recently.
-    pub(crate) fn data_dir_of(&self, node: u64) -> Option<u64> {
+    pub(crate) fn peer_data_dir_id(&self, node: u64) -> Option<u64> {
         let samples = lock_ignoring_poison(&self.samples);
         samples
             .get(&node)
@@ -112,8 +112,8 @@ impl PeerClockMonitor {
     }
 
     /// Returns how far this node is ahead of the median clock, in milliseconds.
-    pub(crate) fn ahead_ms(&self) -> i64 {
-        let mut all: Vec<i64> = self.offsets_ms().into_values().chain([0]).collect();
+    pub(crate) fn offset_from_median_ms(&self) -> i64 {
+        let mut all: Vec<i64> = self.peer_offsets_ms().into_values().chain([0]).collect();
         all.sort_unstable();
         // With an even count, take the middle value nearer to this node: two nodes alone cannot tell which is
         // correct.
@@ -123,7 +123,7 @@ impl PeerClockMonitor {
 
     /// Returns whether this node's clock is skewed relative to a majority of these voters.
     pub(super) fn is_skewed(&self, local: NodeId, voters: &BTreeSet<NodeId>) -> bool {
-        let offsets = self.offsets_ms();
+        let offsets = self.peer_offsets_ms();
         let others = voters.iter().filter(|voter| **voter != local);
         let others: Vec<i64> = others.filter_map(|voter| offsets.get(&voter.0).copied()).collect();
         let threshold_ms = SKEW_MAX_NS / 1_000_000;
@@ -209,8 +209,11 @@ mod tests {
             "two of five are not a majority"
         );
         assert!(!is_skewed_with_offsets(&[(2, 400), (3, 400)], 3));
-        assert_eq!(clocks_with_offsets(&[(2, -HOUR_MS), (3, -HOUR_MS + 6)]).ahead_ms(), HOUR_MS - 6);
-        assert_eq!(clocks_with_offsets(&[(2, 3), (3, -HOUR_MS)]).ahead_ms(), 0);
+        assert_eq!(
+            clocks_with_offsets(&[(2, -HOUR_MS), (3, -HOUR_MS + 6)]).offset_from_median_ms(),
+            HOUR_MS - 6
+        );
+        assert_eq!(clocks_with_offsets(&[(2, 3), (3, -HOUR_MS)]).offset_from_median_ms(), 0);
     }
 
     #[tokio::test(start_paused = true)]

@@ -51,7 +51,7 @@ fn encode_json(response: &impl Serialize) -> Result<Bytes, ServeError> {
 
 impl NodeContext {
     /// Returns the latest lines of this node's audit stream that match a query, oldest first.
-    pub(crate) async fn audit_lines(
+    pub(crate) async fn local_audit_lines(
         self: &Arc<Self>,
         query: AuditQuery,
     ) -> Result<Vec<AuditEntry>, ServeError> {
@@ -65,12 +65,12 @@ impl NodeContext {
     }
 
     /// Returns the matching lines from the audit streams of all nodes.
-    pub(crate) async fn audit_lines_of_all(
+    pub(crate) async fn cluster_audit_lines(
         self: &Arc<Self>,
         query: AuditQuery,
     ) -> Result<ClusterAuditLines, ServeError> {
         let limit = query.limit;
-        let (mut lines, mut failed_nodes) = (self.audit_lines(query.clone()).await?, Vec::new());
+        let (mut lines, mut failed_nodes) = (self.local_audit_lines(query.clone()).await?, Vec::new());
         for (node, response) in
             self.router.query_consoles::<Vec<AuditEntry>>(&ConsoleRequest::Audit(query)).await
         {
@@ -119,7 +119,7 @@ impl NodeContext {
     }
 
     /// Looks up a login on the other nodes. A logout takes precedence over any other response.
-    pub(crate) async fn find_login(&self, hash: String) -> Option<Login> {
+    pub(crate) async fn find_login_on_peers(&self, hash: String) -> Option<Login> {
         let responses = self.router.query_consoles::<Option<Login>>(&ConsoleRequest::Login(hash)).await;
         let known = responses.into_iter().filter_map(|(_, responses)| responses.ok().flatten());
         known.min_by_key(|login| login.who.is_some())
@@ -137,7 +137,7 @@ impl ShardRouter {
         match request {
             ConsoleRequest::Login(hash) => encode_json(&context.logins.lookup(&hash)),
             ConsoleRequest::Learn(login) => encode_json(&context.logins.apply_replicated(&login)),
-            ConsoleRequest::Audit(query) => encode_json(&context.audit_lines(query).await?),
+            ConsoleRequest::Audit(query) => encode_json(&context.local_audit_lines(query).await?),
             ConsoleRequest::Refuses(certificates) => {
                 let ids = certificates.iter().map(|id| CertificateId::from_text(id));
                 encode_json(&context.rejects_all_certificates(&ids.collect::<Vec<_>>()))

@@ -139,7 +139,7 @@ impl CrossShardDriver {
                 let books = machine.books();
                 let parted_from = books.slot_ownership().map_or(0, |ownership| ownership.parted_from);
                 (
-                    books.due_after(cursor, TRANSFERS_PER_STEP_MAX),
+                    books.due_transfers_after(cursor, TRANSFERS_PER_STEP_MAX),
                     books.cross_shard_transfers().last_sequence(),
                     parted_from,
                 )

@@ -39,7 +39,7 @@ use crate::config::Config;
 use crate::directory::Directory;
 use crate::environment::NodeEnvironment;
 use crate::error::ServeError;
-use crate::shard::books::CustomerView;
+use crate::shard::books::CustomerRecordsView;
 use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_raft::GroupId;
@@ -134,15 +134,15 @@ async fn run_blocking<T: Send + 'static>(
 
 impl NodeContext {
     /// Performs a linearizable read of a shard's records. Fails unless this node is the shard's leader.
-    async fn leader_view(&self, group: GroupId) -> Result<CustomerView, ServeError> {
+    async fn leader_view(&self, group: GroupId) -> Result<CustomerRecordsView, ServeError> {
         let proposer = self.router.proposer(group).ok_or(ServeError::NotLeader(None))?;
-        Ok(proposer.group().read(|machine| machine.books().customer_view()).await?)
+        Ok(proposer.group().read(|machine| machine.books().customer_records_view()).await?)
     }
 
     /// Returns the records of this node's replica of a shard, which may be stale.
-    async fn replica_view(&self, group: GroupId) -> Result<CustomerView, ServeError> {
+    async fn replica_view(&self, group: GroupId) -> Result<CustomerRecordsView, ServeError> {
         let proposer = self.router.proposer(group).ok_or(ServeError::NotLeader(None))?;
-        Ok(proposer.group().read_local(|machine| machine.books().customer_view()).await?)
+        Ok(proposer.group().read_local(|machine| machine.books().customer_records_view()).await?)
     }
 
     /// Rejects changes on a standby or a fenced site.

@@ -50,7 +50,8 @@ fn failure_reports_to_send(
 /// Runs until the node stops.
 pub(crate) async fn report_failed_commands(context: Arc<NodeContext>) {
     let router = &context.router;
-    let (mut failed, mut changes) = (router.failures().subscribe_to_failures(), router.directory_changes());
+    let (mut failed, mut changes) =
+        (router.failures().subscribe_to_failures(), router.subscribe_to_directory());
     let mut reported: Vec<(u32, FailedCommand)> = Vec::new();
     let mut known_count = None;
     loop {

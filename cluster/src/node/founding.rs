@@ -28,8 +28,9 @@ impl NodeContext {
         // Half of the time is left for the entries.
         let now = Instant::now();
         let wait_deadline = now + BOOTSTRAP_TIMEOUT.min(deadline.saturating_duration_since(now) / 2);
-        let probes =
-            nodes.iter().map(|(id, entry)| self.newest_version_of(NodeId(*id), entry, wait_deadline));
+        let probes = nodes
+            .iter()
+            .map(|(id, entry)| self.fetch_newest_behaviour_version(NodeId(*id), entry, wait_deadline));
         let common = join_all(probes).await.into_iter().min().flatten();
         if let Some(version) = common.filter(|version| Behaviour::new(*version).balances_replicas()) {
             let change = DirectoryChange::FoundAtVersion { nodes, shards, replicas, version };
@@ -39,11 +40,11 @@ impl NodeContext {
             .submit_directory_change(&DirectoryChange::Found { nodes, shards, replicas }, deadline)
             .await?;
         // The upgrade queries the nodes in this node's copy, which lags if another node has become the leader.
-        self.router.latest_directory(deadline).await?;
+        self.router.read_latest_directory(deadline).await?;
         if let Err(error) = self.activate_behaviour_version(None, deadline).await {
             tracing::warn!(fault = %error, "the cluster starts on the first behaviour version: run fen cluster upgrade");
         }
-        if self.router.latest_directory(deadline).await?.has_balancer() {
+        if self.router.read_latest_directory(deadline).await?.has_balancer() {
             self.router
                 .submit_directory_change(&DirectoryChange::Balancer(BalancerChange::Resume), deadline)
                 .await?;
@@ -52,7 +53,12 @@ impl NodeContext {
     }
 
     /// Returns the newest behaviour version that a node supports, or `None` if it does not respond in time.
-    async fn newest_version_of(&self, node: NodeId, entry: &NodeEntry, deadline: Instant) -> Option<u16> {
+    async fn fetch_newest_behaviour_version(
+        &self,
+        node: NodeId,
+        entry: &NodeEntry,
+        deadline: Instant,
+    ) -> Option<u16> {
         loop {
             if let Ok(release) = self.router.fetch_release_at_address(node, &entry.peer_address).await {
                 return u16::try_from(release.behaviour).ok();

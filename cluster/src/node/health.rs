@@ -6,8 +6,8 @@
 //! an entry that only advances time, and the directory confirms its leader with a quorum. The check runs at
 //! most once a second, however many callers there are.
 
-use super::memory::memory_bytes;
-use crate::certificates::write_private;
+use super::memory::resident_memory_bytes;
+use crate::certificates::write_owner_only_file;
 use crate::compat_0_2_0_3::is_data_dir_mismatch;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -81,7 +81,7 @@ impl HealthProbeState {
         let (path, state) =
             (host.data.join(LAST_BACKUP_TIME_FILE), if backup.is_checked { "right" } else { "unchecked" });
         let text = format!("{} {state}\n", backup.at_ms);
-        let written = tokio::task::spawn_blocking(move || write_private(&path, &text)).await;
+        let written = tokio::task::spawn_blocking(move || write_owner_only_file(&path, &text)).await;
         match written {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(ServeError::Unavailable(format!("{LAST_BACKUP_TIME_FILE}: {error}"))),
@@ -128,11 +128,11 @@ impl NodeContext {
             groups,
             disk_free_bytes,
             disk_bytes,
-            clock_ahead_ms: self.router.clocks().ahead_ms(),
+            clock_ahead_ms: self.router.clocks().offset_from_median_ms(),
             certificate_days: expires_at
                 .map(|expires_at| i32::try_from((expires_at - now) / 86_400).unwrap_or(i32::MAX)),
             refusals: messages(&exclusions),
-            memory_bytes: memory_bytes(),
+            memory_bytes: resident_memory_bytes(),
             refused: messages(&rejected_peers),
             backup_at_ms: backup.map(|backup| backup.at_ms),
             backup_is_checked: backup.is_some_and(|backup| backup.is_checked),
@@ -218,7 +218,10 @@ impl NodeContext {
             }
             Some(to_group_health(
                 0,
-                self.router.request_directory(&PeerRequest::ReadIndex, deadline).await.map(|_| ()),
+                self.router
+                    .request_from_directory_leader(&PeerRequest::ReadIndex, deadline)
+                    .await
+                    .map(|_| ()),
             ))
         };
         let (directory_status, mut groups) = tokio::join!(directory_status, join_all(probes));

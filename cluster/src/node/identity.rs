@@ -28,7 +28,7 @@ const PEER_RECORD_BYTES: usize = 32;
 
 /// The kinds of record stored in pages. Each kind has two pages.
 #[derive(Clone, Copy)]
-enum PageKind {
+enum IdentityPageKind {
     Starts = 1,
     Peers = 3,
 }
@@ -55,19 +55,20 @@ impl DataDirectoryIdentity {
                 let folder_id = read_data_dir_id(&*file)?;
                 (file, folder_id)
             }
-            Err(error) if error.kind() == io::ErrorKind::NotFound => create_file(disk)?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => create_identity_file(disk)?,
             Err(error) => return Err(error),
         };
-        let (previous_starts, starts) = read_latest_page(&*file, PageKind::Starts)?.unwrap_or_default();
-        let (peers_sequence, peers) = read_latest_page(&*file, PageKind::Peers)?.unwrap_or_default();
+        let (previous_starts, starts) =
+            read_latest_page(&*file, IdentityPageKind::Starts)?.unwrap_or_default();
+        let (peers_sequence, peers) = read_latest_page(&*file, IdentityPageKind::Peers)?.unwrap_or_default();
         let start = random_id();
-        let earlier = read_u64s(&starts).take_while(|start| *start != 0);
+        let earlier = decode_u64s(&starts).take_while(|start| *start != 0);
         let mut identity = Self {
             file,
             instance: Incarnation { data_dir_id: folder_id, start_id: start },
             start_number: previous_starts + 1,
             starts: [start].into_iter().chain(earlier).take(RETAINED_NODE_STARTS_MAX).collect(),
-            peers: read_peers(&peers),
+            peers: decode_peer_starts(&peers),
             peers_sequence,
         };
         let starts: Vec<u8> = identity.starts.iter().flat_map(|start| start.to_le_bytes()).collect();
@@ -77,7 +78,7 @@ impl DataDirectoryIdentity {
             _earlier_release => identity.file.allocate((pages * PAGE_BYTES) as u64),
         };
         match allocated.and_then(|()| {
-            overwrite_older_page(&*identity.file, PageKind::Starts, identity.start_number, &starts)
+            overwrite_older_page(&*identity.file, IdentityPageKind::Starts, identity.start_number, &starts)
         }) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::StorageFull => {
@@ -93,7 +94,7 @@ impl DataDirectoryIdentity {
     }
 
     /// Persists the latest starts of peers.
-    pub(crate) fn write_peers(&mut self, peers: BTreeMap<u64, NodeStart>) -> io::Result<()> {
+    pub(crate) fn write_peer_starts(&mut self, peers: BTreeMap<u64, NodeStart>) -> io::Result<()> {
         let fields = peers.iter().rev().flat_map(|(node, peer_start)| {
             [*node, peer_start.data_dir_id, peer_start.number, peer_start.nonce]
         });
@@ -101,7 +102,7 @@ impl DataDirectoryIdentity {
         // If not all nodes fit, keep those that joined last.
         bytes.truncate((PAGE_BYTES - HEADER_BYTES) / PEER_RECORD_BYTES * PEER_RECORD_BYTES);
         self.peers_sequence += 1;
-        overwrite_older_page(&*self.file, PageKind::Peers, self.peers_sequence, &bytes)?;
+        overwrite_older_page(&*self.file, IdentityPageKind::Peers, self.peers_sequence, &bytes)?;
         self.peers = peers;
         Ok(())
     }
@@ -114,12 +115,12 @@ fn corrupt_identity_error() -> io::Error {
 fn read_data_dir_id(file: &dyn File) -> io::Result<u64> {
     let mut bytes = [0; 16];
     file.read_at(&mut bytes, 0)?;
-    let mut fields = read_u64s(&bytes);
+    let mut fields = decode_u64s(&bytes);
     let (folder_id, inverse) = (fields.next().unwrap_or(0), fields.next().unwrap_or(0));
     if folder_id == 0 || inverse != !folder_id { Err(corrupt_identity_error()) } else { Ok(folder_id) }
 }
 
-fn create_file(disk: &dyn Disk) -> io::Result<(Arc<dyn File>, u64)> {
+fn create_identity_file(disk: &dyn Disk) -> io::Result<(Arc<dyn File>, u64)> {
     let folder_id = random_id();
     match disk.remove(Path::new(TEMP_FILE)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -133,13 +134,13 @@ fn create_file(disk: &dyn Disk) -> io::Result<(Arc<dyn File>, u64)> {
     Ok((file, folder_id))
 }
 
-fn read_u64s(bytes: &[u8]) -> impl Iterator<Item = u64> {
+fn decode_u64s(bytes: &[u8]) -> impl Iterator<Item = u64> {
     bytes.chunks_exact(8).filter_map(|word| word.first_chunk().copied().map(u64::from_le_bytes))
 }
 
-fn read_peers(bytes: &[u8]) -> BTreeMap<u64, NodeStart> {
+fn decode_peer_starts(bytes: &[u8]) -> BTreeMap<u64, NodeStart> {
     let peers = bytes.chunks_exact(PEER_RECORD_BYTES).filter_map(|peer| {
-        let peer: Vec<u64> = read_u64s(peer).collect();
+        let peer: Vec<u64> = decode_u64s(peer).collect();
         let start = NodeStart { data_dir_id: peer[1], number: peer[2], nonce: peer[3] };
         (peer[0] != 0).then_some((peer[0], start))
     });
@@ -152,7 +153,7 @@ fn checksum(sequence: u64, content: &[u8]) -> [u8; 8] {
 }
 
 /// Returns the latest intact page of a kind and its sequence number, or `None` if there is none yet.
-fn read_latest_page(file: &dyn File, kind: PageKind) -> io::Result<Option<(u64, Vec<u8>)>> {
+fn read_latest_page(file: &dyn File, kind: IdentityPageKind) -> io::Result<Option<(u64, Vec<u8>)>> {
     let mut latest = None;
     for page in 0..2 {
         let mut bytes = vec![0; PAGE_BYTES];
@@ -163,7 +164,7 @@ fn read_latest_page(file: &dyn File, kind: PageKind) -> io::Result<Option<(u64, 
             Err(error) => return Err(error),
         }
         let content = bytes.split_off(HEADER_BYTES);
-        let sequence = read_u64s(&bytes).next().unwrap_or(0);
+        let sequence = decode_u64s(&bytes).next().unwrap_or(0);
         let is_intact = sequence != 0 && bytes[8..] == checksum(sequence, &content);
         if is_intact && latest.as_ref().is_none_or(|(latest_sequence, _)| sequence > *latest_sequence) {
             latest = Some((sequence, content));
@@ -173,7 +174,12 @@ fn read_latest_page(file: &dyn File, kind: PageKind) -> io::Result<Option<(u64, 
 }
 
 /// Overwrites the older page of a kind.
-fn overwrite_older_page(file: &dyn File, kind: PageKind, sequence: u64, content: &[u8]) -> io::Result<()> {
+fn overwrite_older_page(
+    file: &dyn File,
+    kind: IdentityPageKind,
+    sequence: u64,
+    content: &[u8],
+) -> io::Result<()> {
     let mut page = vec![0; PAGE_BYTES];
     page[HEADER_BYTES..HEADER_BYTES + content.len()].copy_from_slice(content);
     let digest = checksum(sequence, &page[HEADER_BYTES..]);
@@ -219,13 +225,13 @@ mod tests {
             let disk = MemoryDisk::new();
             let seen = |number| BTreeMap::from([(7, NodeStart { data_dir_id: 9, number, nonce: 5 })]);
             let mut identity = DataDirectoryIdentity::open(&disk).unwrap();
-            identity.write_peers(seen(1)).unwrap();
+            identity.write_peer_starts(seen(1)).unwrap();
             disk.inject_fault(fen_store::disk::InjectedFault {
                 call: Some(fen_store::disk::DiskCallKind::Write),
                 after: 0,
                 effect: fen_store::disk::InjectedFaultEffect::Halt,
             });
-            assert!(identity.write_peers(seen(2)).is_err());
+            assert!(identity.write_peer_starts(seen(2)).is_err());
             disk.simulate_power_loss(seed);
             let reopened = DataDirectoryIdentity::open(&disk).unwrap();
             assert!(

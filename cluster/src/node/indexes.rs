@@ -19,7 +19,7 @@ pub(crate) async fn maintain_indexes(router: ShardRouter, proposer: Proposer) {
     while router.is_current_proposer(&proposer) {
         let (serving, served) = (router.clone(), proposer.clone());
         if let Ok(broken) =
-            proposer.feed_indexes(index.clone(), move || serving.is_current_proposer(&served)).await
+            proposer.update_secondary_index(index.clone(), move || serving.is_current_proposer(&served)).await
         {
             if let Some(error) = broken.as_ref().filter(|_| broken != last_reported) {
                 tracing::warn!(shard = shard.0, fault = %error, "a secondary index is broken");

@@ -98,7 +98,7 @@ struct WorkCounters {
 }
 
 /// Returns the CPU time of the process so far, or zero if the system does not report it.
-fn cpu_ms() -> u64 {
+fn process_cpu_time_ms() -> u64 {
     /// Linux reports times to programs in hundredths of a second, regardless of the kernel's tick rate.
     const CPU_TICK_MS: u64 = 10;
     let text = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
@@ -108,7 +108,7 @@ fn cpu_ms() -> u64 {
 }
 
 /// Takes a sample every few seconds until the node stops.
-pub(crate) async fn sample_loop(context: Arc<NodeContext>) {
+pub(crate) async fn run_activity_sampler(context: Arc<NodeContext>) {
     let (mut before, mut since) = (WorkCounters::default(), Instant::now());
     let mut is_first = true;
     loop {
@@ -130,7 +130,7 @@ pub(crate) async fn sample_loop(context: Arc<NodeContext>) {
 async fn read_counters(context: &NodeContext) -> WorkCounters {
     let mut current = WorkCounters {
         entries: context.status().groups.iter().map(|group| group.applied_index).sum(),
-        cpu_ms: cpu_ms(),
+        cpu_ms: process_cpu_time_ms(),
         ..WorkCounters::default()
     };
     for proposer in context.router.proposers() {
@@ -167,7 +167,7 @@ fn build_activity_sample(
         latency_p99_us: payment_latency::take_p99_us(),
         entries: current.entries.saturating_sub(before.entries),
         lag_entries: lags.map(|lag| lag.entries).max().unwrap_or(0),
-        memory_bytes: super::memory::memory_bytes(),
+        memory_bytes: super::memory::resident_memory_bytes(),
         disk_free_bytes: context.free_and_total_disk_bytes().map_or(0, |(free, _)| free),
         processor_ms: current.cpu_ms.saturating_sub(before.cpu_ms),
     }

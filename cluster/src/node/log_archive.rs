@@ -56,7 +56,7 @@ pub(crate) fn log_time_of(group: GroupId, entry_batch: &EntryBatch) -> u64 {
     if group == GroupId::DIRECTORY {
         directory::log_time_of(entry_batch)
     } else {
-        entry_batch::log_time(&entry_batch.body)
+        entry_batch::entry_batch_log_time(&entry_batch.body)
     }
 }
 

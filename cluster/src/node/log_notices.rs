@@ -21,10 +21,10 @@ pub(crate) async fn log_leader_and_peer_changes(router: ShardRouter) {
         let shard_statuses =
             router.proposers().into_iter().map(|proposer| (proposer.group().id(), proposer.group().status()));
         for (group, status) in directory_status.into_iter().chain(shard_statuses) {
-            report_leader(&router, &mut leaders, group, &status);
+            report_leader_change(&router, &mut leaders, group, &status);
         }
         for node in router.directory().nodes.keys().filter(|node| **node != router.node().0) {
-            match (router.last_error(NodeId(*node)), unreachable.get(node)) {
+            match (router.last_connection_error(NodeId(*node)), unreachable.get(node)) {
                 (Some(reason), before) if before != Some(&reason) => {
                     tracing::warn!(peer = node, %reason, "peer is unreachable");
                     router
@@ -46,7 +46,7 @@ pub(crate) async fn log_leader_and_peer_changes(router: ShardRouter) {
     }
 }
 
-fn report_leader(
+fn report_leader_change(
     router: &ShardRouter,
     leaders: &mut BTreeMap<GroupId, Option<NodeId>>,
     group: GroupId,

@@ -43,7 +43,7 @@ impl From<MemberCheckError> for ServeError {
 
 impl NodeContext {
     /// Rejects a change that involves a node which is unresponsive or whose binary is too old.
-    pub(crate) async fn check_reachable(
+    pub(crate) async fn check_reachable_and_compatible(
         &self,
         node: &wire::Node,
         deadline: Instant,
@@ -82,7 +82,8 @@ impl NodeContext {
         // The cluster directory itself reports an unknown node.
         let Some(entry) = directory.node_entry(NodeId(node)) else { return Ok(()) };
         let (peer_address, client_address) = (entry.peer_address.clone(), entry.client_address.clone());
-        self.check_reachable(&wire::Node { id: node, peer_address, client_address }, deadline).await
+        self.check_reachable_and_compatible(&wire::Node { id: node, peer_address, client_address }, deadline)
+            .await
     }
 
     /// Checks that the active behaviour version supports the directory changes added after the first version.
@@ -113,12 +114,12 @@ impl NodeContext {
 
     /// Rejects a node's new addresses while a separate instance of it, such as a copy, still responds at the
     /// old one.
-    pub(crate) async fn check_moved(
+    pub(crate) async fn check_address_change(
         &self,
         node: &wire::Node,
         deadline: Instant,
     ) -> Result<(), MemberCheckError> {
-        self.check_reachable(node, deadline).await?;
+        self.check_reachable_and_compatible(node, deadline).await?;
         let directory = self.router.directory();
         let id = NodeId(node.id);
         let Some(known) = directory.node_entry(id) else { return Ok(()) };
@@ -136,7 +137,7 @@ impl NodeContext {
     }
 
     fn unreachable_message(&self, node: NodeId, address: &str, error: &ServeError) -> String {
-        let reason = self.router.last_error(node).unwrap_or_else(|| error.to_string());
+        let reason = self.router.last_connection_error(node).unwrap_or_else(|| error.to_string());
         format!(
             "{node} does not respond at {address}: {reason}. Nothing was changed: start the node (fen \
              start --config FILE), check the cluster id, node id, address and certificate in its \

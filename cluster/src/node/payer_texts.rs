@@ -76,7 +76,7 @@ fn digest_of_names(names: &BTreeSet<String>) -> Sha256Digest {
     hash.finalize().into()
 }
 
-fn invalid_input(reason: &str) -> io::Error {
+fn invalid_input_error(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, reason)
 }
 
@@ -144,13 +144,13 @@ impl RemittanceTextStore {
         let key = records::wide(chunk.key);
         let end = chunk.offset + chunk.content.len() as u64;
         if key == 0 || chunk.content.is_empty() || chunk.content.len() > CHUNK_BYTES_MAX || end > chunk.size {
-            return Err(invalid_input(
+            return Err(invalid_input_error(
                 "a text chunk needs a key and 1 to 262144 bytes within the total size",
             ));
         }
         self.disk.create_dir(Path::new(REMITTANCE_TEXTS_DIR))?;
         if none_if_not_found(self.disk.open(&path(key, ERASED_EXTENSION)))?.is_some() {
-            return Err(invalid_input("the payer texts of this file were erased"));
+            return Err(invalid_input_error("the payer texts of this file were erased"));
         }
         let upload_path = path(key, UPLOADING_EXTENSION);
         let existing = none_if_not_found(self.disk.open(&upload_path))?;
@@ -166,7 +166,9 @@ impl RemittanceTextStore {
             None => self.disk.create(&upload_path)?,
         };
         if chunk.offset > file.size()? {
-            return Err(invalid_input("an earlier text chunk is missing: restart from the first chunk"));
+            return Err(invalid_input_error(
+                "an earlier text chunk is missing: restart from the first chunk",
+            ));
         }
         file.write_at(&chunk.content, chunk.offset)?;
         if end < chunk.size {
@@ -260,7 +262,7 @@ impl RemittanceTextStore {
         let size = file.as_ref().map(|file| file.size()).transpose()?;
         let is_within = offset.checked_add(length).is_some_and(|end| size.is_none_or(|size| end <= size));
         if !is_within || length > CHUNK_BYTES_MAX as u64 * 4 {
-            return Err(invalid_input("invalid range of the texts"));
+            return Err(invalid_input_error("invalid range of the texts"));
         }
         self.write_tombstone(key, &tombstone_extension(offset, length))?;
         let Some(file) = file else { return Ok(()) };

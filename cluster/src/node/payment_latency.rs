@@ -9,7 +9,7 @@ const LATENCY_BUCKET_COUNT: usize = 320;
 static COUNTS: [AtomicU32; LATENCY_BUCKET_COUNT] = [const { AtomicU32::new(0) }; LATENCY_BUCKET_COUNT];
 
 /// Returns whether a call, identified by its metrics label, submits payments.
-pub(crate) fn is_payment(call: &str) -> bool {
+pub(crate) fn is_payment_call(call: &str) -> bool {
     matches!(
         call,
         "CreateTransfers" | "CreateTransfersWithBalances" | "Submit" | "EndChains" | "/v1/transfers"
@@ -26,7 +26,7 @@ fn latency_bucket_index(us: u64) -> usize {
 }
 
 /// Returns the upper bound of a bucket.
-fn upper_bound(bucket: usize) -> u64 {
+fn bucket_upper_bound_us(bucket: usize) -> u64 {
     let (power, within) = (bucket / 8, bucket as u64 % 8);
     if power == 0 { within } else { ((9 + within) << (power - 1)) - 1 }
 }
@@ -48,7 +48,7 @@ fn p99_latency_us(counts: &[u64]) -> u64 {
     let mut remaining = (total * 99).div_ceil(100);
     for (bucket, count) in counts.iter().enumerate() {
         if remaining > 0 && *count >= remaining {
-            return upper_bound(bucket);
+            return bucket_upper_bound_us(bucket);
         }
         remaining = remaining.saturating_sub(*count);
     }
@@ -62,14 +62,14 @@ mod tests {
     #[test]
     fn reported_latency_is_at_most_an_eighth_too_high() {
         for us in [0, 1, 7, 8, 9, 15, 16, 17, 999, 1_000, 123_456, 10_000_000] {
-            let reported = upper_bound(latency_bucket_index(us));
+            let reported = bucket_upper_bound_us(latency_bucket_index(us));
             assert!(reported >= us && reported <= us + us / 8, "{us}: {reported}");
         }
         let mut counts = [0; LATENCY_BUCKET_COUNT];
         (counts[latency_bucket_index(1_000)], counts[latency_bucket_index(90_000)]) = (99, 1);
-        assert_eq!(p99_latency_us(&counts), upper_bound(latency_bucket_index(1_000)));
+        assert_eq!(p99_latency_us(&counts), bucket_upper_bound_us(latency_bucket_index(1_000)));
         counts[latency_bucket_index(90_000)] = 2;
-        assert_eq!(p99_latency_us(&counts), upper_bound(latency_bucket_index(90_000)));
+        assert_eq!(p99_latency_us(&counts), bucket_upper_bound_us(latency_bucket_index(90_000)));
         assert_eq!(p99_latency_us(&[0; LATENCY_BUCKET_COUNT]), 0);
         assert!(latency_bucket_index(u64::MAX) < LATENCY_BUCKET_COUNT);
     }

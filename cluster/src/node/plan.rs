@@ -43,7 +43,7 @@ impl ReconcilerPlan {
 
 impl BalancerView {
     /// Returns the placement, and the moves of a run that an operator requests now.
-    pub(crate) fn into_message(self, is_automatic: bool) -> wire::RebalancePlan {
+    pub(crate) fn into_rebalance_plan(self, is_automatic: bool) -> wire::RebalancePlan {
         let Self { mut placement, waiting } = self;
         let (replicas, leaders) = (placement.replica_counts(), placement.leader_counts());
         let nodes = placement.nodes.iter().map(|(id, node)| wire::NodePlacement {

@@ -19,7 +19,7 @@ use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuery};
 use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
-use crate::shard::membership::{self, MembershipStep, next_step};
+use crate::shard::membership::{self, MembershipStep, next_membership_step};
 use balancer::BalancerTimers;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
@@ -45,7 +45,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs until the node stops.
 pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, config: BalancerConfig) {
-    let mut changes = router.directory_changes();
+    let mut changes = router.subscribe_to_directory();
     let mut stalls = DayEndStalls::new();
     let mut timers = BalancerTimers::new(config.clone());
     loop {
@@ -99,10 +99,10 @@ impl ReconcilerRound<'_> {
         // Every node has the directory; those that are not voters replicate it as learners.
         let is_learner = |node: &&u64| !voters.contains(*node) && !self.directory.leaving.contains(*node);
         let learners: Vec<u64> = self.directory.nodes.keys().filter(is_learner).copied().collect();
-        self.reconcile_group(GroupId::DIRECTORY, &voters, &learners).await;
+        self.reconcile_group_membership(GroupId::DIRECTORY, &voters, &learners).await;
         for shard in &self.directory.shards {
             let group = GroupId(shard.group);
-            let is_settled = self.reconcile_group(group, &shard.wanted, &[]).await;
+            let is_settled = self.reconcile_group_membership(group, &shard.wanted, &[]).await;
             if is_settled && sorted_ids(&shard.holders) != sorted_ids(&shard.wanted) {
                 self.try_change_directory(&DirectoryChange::MembersLeft { group: shard.group }).await;
             }
@@ -157,8 +157,13 @@ impl ReconcilerRound<'_> {
     }
 
     /// Takes one membership step for a group. Returns `true` if none is left.
-    async fn reconcile_group(&mut self, group: GroupId, desired: &[u64], learners: &[u64]) -> bool {
-        let status = match self.membership_request(group, MembershipRequest::Status).await {
+    async fn reconcile_group_membership(
+        &mut self,
+        group: GroupId,
+        desired: &[u64],
+        learners: &[u64],
+    ) -> bool {
+        let status = match self.send_membership_request(group, MembershipRequest::Status).await {
             Ok(response) => peer_request::decode_message::<wire::GroupStatus>(response),
             Err(error) => Err(error),
         };
@@ -170,7 +175,7 @@ impl ReconcilerRound<'_> {
             }
         };
         self.leaders.insert(group.0, status.leader);
-        let step = next_step(&status, desired, learners);
+        let step = next_membership_step(&status, desired, learners);
         let Some(description) = step.describe(group) else { return true };
         if let Some(unresponsive) = self.unresponsive_new_voter(&step, &status).await {
             self.steps.push(format!("{description}: node {unresponsive} does not respond"));
@@ -189,14 +194,14 @@ impl ReconcilerRound<'_> {
             MembershipStep::SetVoters(nodes) => Some(MembershipRequest::SetVoters(ids(nodes))),
             MembershipStep::RemoveLearners(nodes) => Some(MembershipRequest::RemoveLearners(ids(nodes))),
             MembershipStep::TransferLeadership(node) => {
-                let node = self.ready_successor(group, node, desired).await;
+                let node = self.choose_leader_successor(group, node, desired).await;
                 Some(MembershipRequest::TransferLeadership(ids(vec![node])))
             }
         };
         let mut description = description;
         if let Some(request) = request {
             // A change in progress rejects the next one, so the next round retries.
-            match self.membership_request(group, request).await {
+            match self.send_membership_request(group, request).await {
                 Ok(_done) => tracing::info!(words = %description, "membership"),
                 Err(error) => description = format!("{description} ({error})"),
             }
@@ -208,7 +213,7 @@ impl ReconcilerRound<'_> {
     /// Returns the replica to which a departing leader hands over: the preferred one, unless only another has
     /// applied the log. A new replica can have every entry and still need seconds to apply them, during which it
     /// would acknowledge nothing.
-    async fn ready_successor(&self, group: GroupId, preferred: u64, desired: &[u64]) -> u64 {
+    async fn choose_leader_successor(&self, group: GroupId, preferred: u64, desired: &[u64]) -> u64 {
         if group == GroupId::DIRECTORY {
             return preferred;
         }
@@ -235,7 +240,7 @@ impl ReconcilerRound<'_> {
         None
     }
 
-    async fn membership_request(
+    async fn send_membership_request(
         &self,
         group: GroupId,
         request: MembershipRequest,

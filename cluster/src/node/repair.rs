@@ -14,7 +14,7 @@
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::peer_request::ShardQuery;
-use crate::shard::copy_start::CopyStart;
+use crate::shard::copy_start::CopiedShardLogStart;
 use crate::shard::proposer::Proposer;
 use crate::shard::reads::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 use crate::shard::shard_dir::ShardDir;
@@ -44,7 +44,7 @@ fn io_error(error: impl std::fmt::Display) -> io::Error {
     io::Error::other(error.to_string())
 }
 
-fn count_corruption(kind: &'static str, status: &'static str) {
+fn record_corruption_metric(kind: &'static str, status: &'static str) {
     metrics::counter!("fen_damage_total", "what" => kind, "mended" => status).increment(1);
 }
 
@@ -75,8 +75,8 @@ pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) 
         }
         for error in journal.take_repaired() {
             tracing::warn!(group = group.0, fault = %error, "index repaired");
-            count_corruption("index", "found");
-            count_corruption("index", "mended");
+            record_corruption_metric("index", "found");
+            record_corruption_metric("index", "mended");
         }
         if next < journal.sealed_chunk_count() {
             let (number, for_thread) = (next, journal.clone());
@@ -136,12 +136,12 @@ async fn try_repair_segment(
     (number, error): (u32, &JournalError),
 ) -> bool {
     tracing::error!(group = group.0, segment = number, fault = %error, "corrupt segment detected");
-    count_corruption("segment", "found");
+    record_corruption_metric("segment", "found");
     let repaired = repair_segment(node_context, group, journal, number).await;
     match &repaired {
         Ok(from) => {
             tracing::warn!(group = group.0, segment = number, %from, "a segment is repaired");
-            count_corruption("segment", "mended");
+            record_corruption_metric("segment", "mended");
         }
         Err(error) => {
             tracing::error!(group = group.0, segment = number, fault = %error, "segment repair failed");
@@ -227,7 +227,7 @@ impl SnapshotFetcher<'_> {
         shard_dir: ShardDir,
         at_least: u64,
     ) -> io::Result<NodeId> {
-        count_corruption("books", "found");
+        record_corruption_metric("books", "found");
         let for_thread = shard_dir.clone();
         let journal = self.executor.run_blocking(move || for_thread.open_journal()).await.flatten()?;
         let journal = Arc::new(journal);
@@ -255,7 +255,7 @@ impl SnapshotFetcher<'_> {
         let (from, state_snapshot) =
             self.fetch_from_any_replica((group, group), &replicas, at_least, Arc::new(local_data)).await?;
         self.install_snapshot(group, state_snapshot, (shard_dir, journal), None).await?;
-        count_corruption("books", "mended");
+        record_corruption_metric("books", "mended");
         Ok(from)
     }
 
@@ -266,7 +266,7 @@ impl SnapshotFetcher<'_> {
         (source, to): (GroupId, GroupId),
         shard_dir: ShardDir,
         at_least: u64,
-        start: CopyStart,
+        start: CopiedShardLogStart,
     ) -> io::Result<NodeId> {
         let mut replicas = other_replicas(self.router, source);
         if self.router.proposer(source).is_some() {
@@ -297,7 +297,7 @@ impl SnapshotFetcher<'_> {
     ) -> io::Result<(NodeId, Arc<dyn StateSnapshotContent>)> {
         let mut last_error = io_error("no other replica holds this shard");
         for replica in replicas.iter().copied() {
-            match self.state_snapshot_of(replica, (source, to), at_least, local.clone()).await {
+            match self.fetch_state_snapshot(replica, (source, to), at_least, local.clone()).await {
                 Ok(state_snapshot) => return Ok((replica, state_snapshot)),
                 Err(error) => last_error = error,
             }
@@ -305,7 +305,7 @@ impl SnapshotFetcher<'_> {
         Err(last_error)
     }
 
-    async fn state_snapshot_of(
+    async fn fetch_state_snapshot(
         &self,
         replica: NodeId,
         (source, to): (GroupId, GroupId),
@@ -316,14 +316,14 @@ impl SnapshotFetcher<'_> {
             RemoteSnapshot::request_from_peer(self.router, (source, replica), at_least)
                 .await
                 .map_err(io_error)?;
-        let length = install::contents_length(&contents_bytes)?;
+        let length = install::checked_contents_length(&contents_bytes)?;
         while contents_bytes.len() < length {
             let rest = (length - contents_bytes.len()) as u64;
             contents_bytes.extend_from_slice(&remote.fetch_chunk(contents_bytes.len() as u64, rest).await?);
         }
         contents_bytes.truncate(length);
         let contents_bytes = contents_bytes.freeze();
-        let contents = install::read_contents(contents_bytes.clone())?;
+        let contents = install::decode_snapshot_contents(contents_bytes.clone())?;
         let parts = iter::once(SnapshotPart::from_content(&contents_bytes)).chain(contents.parts()).collect();
         let mut incoming = self.inbox.begin_receiving(to, parts, Some(local)).await?;
         for range in incoming.missing_ranges() {
@@ -355,7 +355,7 @@ impl SnapshotFetcher<'_> {
         group: GroupId,
         state_snapshot: Arc<dyn StateSnapshotContent>,
         (shard_dir, journal): (ShardDir, Arc<Journal>),
-        copy: Option<CopyStart>,
+        copy: Option<CopiedShardLogStart>,
     ) -> io::Result<()> {
         let install = move || {
             let next = shard_dir.next_checkpoint_dir()?;

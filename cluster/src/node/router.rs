@@ -74,7 +74,7 @@ pub struct ShardRouter {
     failures: FailureRegistry,
     /// This node's view of the other site.
     sites: Arc<SiteState>,
-    slow_shards: gather::SlowShards,
+    slow_shards: gather::RecentShardOutages,
     backfill: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
     /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
     quota_rounds: Arc<tokio::sync::Mutex<()>>,
@@ -109,7 +109,7 @@ impl ShardRouter {
             texts: Arc::default(),
             failures: FailureRegistry::default(),
             sites: Arc::default(),
-            slow_shards: gather::SlowShards::default(),
+            slow_shards: gather::RecentShardOutages::default(),
             backfill: Arc::default(),
             quota_rounds: Arc::default(),
         }
@@ -141,7 +141,7 @@ impl ShardRouter {
     }
 
     /// Subscribes to changes of this node's copy of the cluster directory.
-    pub(crate) fn directory_changes(&self) -> watch::Receiver<Arc<Directory>> {
+    pub(crate) fn subscribe_to_directory(&self) -> watch::Receiver<Arc<Directory>> {
         self.directory.clone()
     }
 
@@ -181,7 +181,7 @@ impl ShardRouter {
     /// Returns whether this proposer still serves its shard. It does not after the node stops, or the shard
     /// moves away or restarts.
     pub(crate) fn is_current_proposer(&self, proposer: &Proposer) -> bool {
-        self.proposer(proposer.group().id()).is_some_and(|serving| serving.is_same(proposer))
+        self.proposer(proposer.group().id()).is_some_and(|serving| serving.is_same_instance(proposer))
     }
 
     /// Registers the directory group that now runs on this node.
@@ -209,7 +209,7 @@ impl ShardRouter {
     /// Returns the id of a node's data directory, if the node was seen recently.
     pub(crate) fn data_dir_id_of(&self, node: u64) -> Option<u64> {
         let local_id = self.links.peer_versions().identity().data_dir_id;
-        if node == self.node.0 { Some(local_id) } else { self.clocks.data_dir_of(node) }
+        if node == self.node.0 { Some(local_id) } else { self.clocks.peer_data_dir_id(node) }
     }
 
     /// Returns all proposers on this node.
@@ -228,11 +228,11 @@ impl ShardRouter {
         request: &'a PeerRequest,
         deadline: Instant,
     ) -> BoxFuture<'a, Result<RoutedResponse, ServeError>> {
-        self.request_via(None, group, request, deadline)
+        self.request_with_leader_hint(None, group, request, deadline)
     }
 
     /// Like [`ShardRouter::request_from_leader`], but tries the presumed leader first, if there is one.
-    pub(crate) fn request_via<'a>(
+    pub(crate) fn request_with_leader_hint<'a>(
         &'a self,
         leader: Option<NodeId>,
         group: GroupId,
@@ -240,7 +240,7 @@ impl ShardRouter {
         deadline: Instant,
     ) -> BoxFuture<'a, Result<RoutedResponse, ServeError>> {
         self.request_with_retry(leader, group, request, deadline)
-            .instrument(traces::group_span(group))
+            .instrument(traces::leader_request_span(group))
             .boxed()
     }
 
@@ -257,7 +257,8 @@ impl ShardRouter {
         loop {
             let target = hint.take().unwrap_or_else(|| self.next_replica(group, &mut attempt));
             let sent_at = Instant::now();
-            let pending = tokio::time::timeout_at(deadline, self.request_leader(target, group, request));
+            let pending =
+                tokio::time::timeout_at(deadline, self.send_to_presumed_leader(target, group, request));
             let error = match pending.await {
                 Ok(Ok(bytes)) => {
                     traces::record_leader(target.0);
@@ -289,7 +290,7 @@ impl ShardRouter {
                 }
                 ServeError::NotLeader(_)
                 | ServeError::Unavailable(_)
-                | ServeError::ShardUnavailable { .. } => match self.quorum_rejection(group) {
+                | ServeError::ShardUnavailable { .. } => match self.quorum_rejection_error(group) {
                     Some(rejected) => return Err(rejected.attribute_to_shard(group)),
                     None => NO_LEADER_RETRY_DELAY,
                 },
@@ -313,7 +314,7 @@ impl ShardRouter {
 
     /// Returns whether a node is reachable and reports that it hosts the shard.
     pub(crate) async fn hosts_shard(&self, node: NodeId, group: GroupId) -> bool {
-        self.request_node(node, group, &PeerRequest::HostsShard).await.is_ok()
+        self.send_to_node(node, group, &PeerRequest::HostsShard).await.is_ok()
     }
 
     /// Serves a request on this node. The response to a stale read is prefixed with its staleness.
@@ -334,13 +335,13 @@ impl ShardRouter {
             self.check_customer_keys(group, voters.ids.clone()).await?;
         }
         if let PeerRequest::FollowerRead(read) = request {
-            self.catch_up(group, &proposer).await?;
+            self.catch_up_with_leader(group, &proposer).await?;
             return proposer.serve(PeerRequest::StaleRead(read)).await;
         }
         if !matches!(request, PeerRequest::StaleRead(_)) {
             return proposer.serve(request).await;
         }
-        let (synced_at, extra_age) = self.last_synced(group, &proposer).await?;
+        let (synced_at, extra_age) = self.sync_and_bound_staleness(group, &proposer).await?;
         let response = proposer.serve(request).await?;
         let age = u64::try_from((synced_at.elapsed() + extra_age).as_millis()).unwrap_or(u64::MAX);
         let mut with_age = BytesMut::with_capacity(8 + response.len());
@@ -381,7 +382,7 @@ impl ShardRouter {
 
     /// Sends a request to the presumed leader and waits until this node learns of a newer leader. There is no
     /// retry on a short timeout, which would only add load to a busy leader.
-    async fn request_leader(
+    async fn send_to_presumed_leader(
         &self,
         target: NodeId,
         group: GroupId,
@@ -390,7 +391,7 @@ impl ShardRouter {
         // A replica that has not joined its group yet would never learn of a leader.
         let replica = self.proposer(group).map(|proposer| (proposer.group().status().term, proposer));
         let Some((term, proposer)) = replica.filter(|(term, _)| *term > 0) else {
-            return self.request_node(target, group, request).await;
+            return self.send_to_node(target, group, request).await;
         };
         let later_leader = async {
             loop {
@@ -408,7 +409,7 @@ impl ShardRouter {
         }
     }
 
-    async fn request_node(
+    async fn send_to_node(
         &self,
         target: NodeId,
         group: GroupId,
@@ -432,7 +433,7 @@ impl ShardRouter {
             // Boxed because of recursion: a replica's read in turn queries the leader.
             let response = Box::pin(self.serve_locally(group, request.clone())).await?;
             if let Some(read) = read {
-                Box::pin(self.check_read(group, read)).await?;
+                Box::pin(self.check_read_against_grants(group, read)).await?;
             }
             return Ok(response);
         }
@@ -440,8 +441,10 @@ impl ShardRouter {
         let entry = directory.node_entry(target).ok_or(ServeError::NotLeader(None))?;
         let link = self.links.link_to(target, &entry.peer_address, StreamKind::Forward);
         let request = match read {
-            Some(read) => self.encode_request_for(&read.attach_to_request(request), link.protocol_version()),
-            None => self.encode_request_for(&attach_caller(request), link.protocol_version()),
+            Some(read) => {
+                self.encode_request_for_protocol(&read.attach_to_request(request), link.protocol_version())
+            }
+            None => self.encode_request_for_protocol(&attach_caller(request), link.protocol_version()),
         };
         match fen_raft::forward_to_leader(&link, group, request, timeout).await {
             Ok(response) => self.decode_response(response),

@@ -66,7 +66,8 @@ pub(crate) async fn deliver_security_messages(
     let deliveries = group_by_shard(router, messages).into_iter().map(|(group, messages)| async move {
         for chunk in messages.chunks(MESSAGES_PER_COMMAND_MAX) {
             submit_messages_to_shard(router, group, chunk, deadline).await?;
-            submit(router, replies_from(router, group, chunk, deadline).await?, deadline).await?;
+            submit(router, preview_replies_from_shard(router, group, chunk, deadline).await?, deadline)
+                .await?;
         }
         Ok::<(), ServeError>(())
     });
@@ -80,7 +81,9 @@ pub(crate) async fn preview_replies(
     deadline: Instant,
 ) -> Result<Vec<AgreementOrder>, ServeError> {
     let parts = group_by_shard(router, operations);
-    let queries = parts.iter().map(|(group, operations)| replies_from(router, *group, operations, deadline));
+    let queries = parts
+        .iter()
+        .map(|(group, operations)| preview_replies_from_shard(router, *group, operations, deadline));
     let replies: Result<Vec<Vec<AgreementOrder>>, ServeError> = join_all(queries).await.into_iter().collect();
     Ok(replies?.concat())
 }
@@ -129,7 +132,7 @@ async fn submit_messages_to_shard(
         .map(drop)
 }
 
-async fn replies_from(
+async fn preview_replies_from_shard(
     router: &ShardRouter,
     group: GroupId,
     operations: &[AgreementOrder],

@@ -75,7 +75,7 @@ impl DiskIdentityRecords {
             let records = self.clone();
             let write = move || {
                 let peers = records.peers.lock().unwrap_or_else(PoisonError::into_inner).clone();
-                records.identity.lock().unwrap_or_else(PoisonError::into_inner).write_peers(peers)
+                records.identity.lock().unwrap_or_else(PoisonError::into_inner).write_peer_starts(peers)
             };
             if let Err(error) = executor.run_blocking(write).await.flatten() {
                 tracing::warn!(%error, "failed to persist the latest starts of peers");
@@ -162,7 +162,7 @@ async fn attempt_handshake(link: &Link) -> HandshakeResult {
 
 /// Retries the handshake with a peer until it succeeds or times out. A peer that may be running gets a longer
 /// timeout.
-async fn contact_peer(links: &LinkPool, node: NodeId, link: Link) {
+async fn handshake_with_retry(links: &LinkPool, node: NodeId, link: Link) {
     let (stale, started) = (links.peer_versions().stale_disk(), Instant::now());
     loop {
         let result = attempt_handshake(&link).await;
@@ -182,10 +182,10 @@ async fn contact_peer(links: &LinkPool, node: NodeId, link: Link) {
 }
 
 /// Completes a handshake with every reachable peer before this node joins any group.
-pub(crate) async fn contact_peers(links: &LinkPool, router: &ShardRouter) -> Result<(), NodeError> {
-    let handshakes = peer_addresses(router)
-        .into_iter()
-        .map(|(node, address)| contact_peer(links, node, links.link_to(node, &address, StreamKind::Forward)));
+pub(crate) async fn handshake_with_peers(links: &LinkPool, router: &ShardRouter) -> Result<(), NodeError> {
+    let handshakes = peer_addresses(router).into_iter().map(|(node, address)| {
+        handshake_with_retry(links, node, links.link_to(node, &address, StreamKind::Forward))
+    });
     join_all(handshakes).await;
     let Err(reason) = links.peer_versions().start_participating() else { return Ok(()) };
     notify_peers(links, router).await;

@@ -19,7 +19,7 @@ pub(crate) async fn report_node_zone(router: ShardRouter, zone: Option<String>) 
             && !directory.leaving.contains(&node)
             && directory.zone_of(node) != zone.as_deref()
     };
-    let mut changes = router.directory_changes();
+    let mut changes = router.subscribe_to_directory();
     while changes.wait_for(|directory| is_outdated(directory)).await.is_ok() {
         let change = DirectoryChange::Balancer(BalancerChange::Zone { node, zone: zone.clone() });
         if let Err(error) =

@@ -21,7 +21,7 @@ pub struct CutRequest {
 
 /// A shard's state at a cut.
 #[derive(Clone, PartialEq, Message)]
-pub struct CutPart {
+pub struct ShardStateAtCut {
     /// Whether the shard cannot provide this cut, because it has already passed it or serves other slots.
     #[prost(bool, tag = "1")]
     pub is_missed: bool,

@@ -1,6 +1,6 @@
 //! Read-only queries to a shard. **To add a query, add one line to the table below.**
 //!
-//! From protocol [`BY_NAME_SINCE`] on, a query is sent between nodes as its name followed by the client's
+//! From protocol [`NAMED_QUERIES_SINCE_PROTOCOL`] on, a query is sent between nodes as its name followed by the client's
 //! message. Released nodes use an earlier protocol that identifies queries by number. Those numbers stay next
 //! to the names for as long as upgrades from such nodes are supported.
 
@@ -12,7 +12,7 @@ use fen_api::wire;
 use prost::Message;
 
 /// The first peer protocol version that identifies queries by name.
-pub(crate) const BY_NAME_SINCE: u16 = 4;
+pub(crate) const NAMED_QUERIES_SINCE_PROTOCOL: u16 = 4;
 
 /// The tag of a query identified by name. The length of the name, the name and the message follow.
 pub(super) const NAMED_QUERY_TAG: u8 = 36;
@@ -212,7 +212,7 @@ impl ShardQuery {
     /// Encodes the query for a node that uses `protocol`. A query that has no number in that protocol is sent
     /// by name, and the node rejects it.
     pub(super) fn encode(&self, protocol: u16, bytes: &mut BytesMut) {
-        let (name, is_old) = (self.name(), protocol < BY_NAME_SINCE);
+        let (name, is_old) = (self.name(), protocol < NAMED_QUERIES_SINCE_PROTOCOL);
         if let Some((number, _)) = PROTOCOL_3_QUERY_NUMBERS.iter().find(|(_, known)| is_old && *known == name)
         {
             bytes.put_u8(*number);
@@ -268,13 +268,13 @@ mod tests {
             (ShardQuery::AuditBehind(7), 75, vec![7, 0, 0, 0, 0, 0, 0, 0]),
         ] {
             let mut bytes = BytesMut::new();
-            query.encode(BY_NAME_SINCE - 1, &mut bytes);
+            query.encode(NAMED_QUERIES_SINCE_PROTOCOL - 1, &mut bytes);
             assert_eq!((bytes[0], &bytes[1..]), (number, &message[..]), "{query:?}");
             assert_eq!(ShardQuery::decode(number, Bytes::from(message)), Ok(query));
         }
         assert_eq!(PROTOCOL_3_QUERY_NUMBERS.len(), 33, "new queries must not be given a number");
         let mut bytes = BytesMut::new();
-        ShardQuery::Portfolio.encode(BY_NAME_SINCE, &mut bytes);
+        ShardQuery::Portfolio.encode(NAMED_QUERIES_SINCE_PROTOCOL, &mut bytes);
         assert_eq!(&bytes[..], b"\x24\x09Portfolio");
         assert_eq!(
             ShardQuery::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x05Alien")),

@@ -11,7 +11,7 @@ const CACHE_TTL_MIN: Duration = Duration::from_mins(1);
 pub(super) type SharedSealedAudit = Arc<Mutex<SealedAudit>>;
 
 /// The totals of sealed history.
-pub(super) struct SealedTotals {
+pub(super) struct SealedHistoryTotals {
     pub(super) sealed: SharedSealedAudit,
     pub(super) computed_at: Instant,
     pub(super) compute_time: Duration,
@@ -19,7 +19,7 @@ pub(super) struct SealedTotals {
     pub(super) is_used: bool,
 }
 
-impl SealedTotals {
+impl SealedHistoryTotals {
     /// Returns whether the totals can be reused while other replicas are still summing; a caller that waits
     /// for all replicas repeats its request.
     pub(super) fn is_reusable(&self) -> bool {
@@ -35,7 +35,7 @@ impl SealedTotals {
 
 /// A replica's most recently computed totals.
 #[derive(Clone, Default)]
-pub(crate) struct AuditCache(pub(super) Arc<tokio::sync::Mutex<Option<SealedTotals>>>);
+pub(crate) struct AuditCache(pub(super) Arc<tokio::sync::Mutex<Option<SealedHistoryTotals>>>);
 
 impl AuditCache {
     /// Drops the totals once they have expired.

@@ -22,8 +22,8 @@ mod target;
 mod tests;
 mod time;
 
-pub use admission::WRONG_SHARD;
-pub(crate) use customers::CustomerView;
+pub use admission::WRONG_SHARD_RESPONSE;
+pub(crate) use customers::CustomerRecordsView;
 pub use grants::parse_rejection;
 pub(crate) use time::ClockSlew;
 
@@ -58,7 +58,7 @@ use std::io;
 use zerocopy::IntoBytes;
 
 /// The account code of clearing accounts.
-const CLEARING_CODE: Code = Code::new(1);
+const CLEARING_ACCOUNT_CODE: Code = Code::new(1);
 const _: () = assert!(
     ReleaseVersions::CURRENT.behaviour == Behaviour::NEWEST.get(),
     "the node and the book must support the same behaviour version"
@@ -93,7 +93,7 @@ pub struct ShardLedger {
 /// A transfer to another shard that has settled, with its result.
 type SettledTransfer = (TransferMilestone, TransferId, PackedResult);
 
-fn invalid_entry(reason: impl std::fmt::Display) -> io::Error {
+fn invalid_entry_error(reason: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("invalid log entry: {reason}"))
 }
 
@@ -157,7 +157,7 @@ impl ShardLedger {
 
     /// Returns the transfers settled since the last call. Callers waiting on this node must be notified,
     /// whichever node performed the step.
-    pub(crate) fn take_settled(&mut self) -> Vec<SettledTransfer> {
+    pub(crate) fn take_settled_transfers(&mut self) -> Vec<SettledTransfer> {
         std::mem::take(&mut self.settled)
     }
 
@@ -240,7 +240,7 @@ impl ShardLedger {
 
     /// Returns the cross-shard transfers after sequence number `sequence` that are waiting for a step by this
     /// shard, oldest first, with their sequence numbers.
-    pub fn due_after(&self, sequence: u64, count_max: usize) -> Vec<(u64, CrossShardTransfer)> {
+    pub fn due_transfers_after(&self, sequence: u64, count_max: usize) -> Vec<(u64, CrossShardTransfer)> {
         let mut all = Vec::with_capacity(self.cross_shard_transfers.due_len().min(count_max));
         let due =
             self.cross_shard_transfers.due_after(sequence).filter(|(_, transfer)| self.owns_payer(transfer));
@@ -306,7 +306,7 @@ impl ShardLedger {
             return Ok(Bytes::new());
         }
         if !self.serves_all_customers(number, body)? || !self.admits_new_ids(number, body) {
-            return Ok(Bytes::from_static(WRONG_SHARD));
+            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
         }
         if id_entries::is_record_command(number) {
             return self.apply_record_command(number, body);
@@ -315,57 +315,62 @@ impl ShardLedger {
             return self.apply_quota_command(body);
         }
         self.proposed_time = proposed_time_ns;
-        if let Some(rejection) = self.check_access(number, body)? {
+        if let Some(rejection) = self.access_denial_response(number, body)? {
             return Ok(rejection);
         }
         let limited_products = match self.enforce_quotas(number, body) {
             Ok(products) => products,
             Err(response) => return Ok(response),
         };
-        let response = self.apply_admitted(proposed_time_ns, number, body);
+        let response = self.apply_admitted_command(proposed_time_ns, number, body);
         self.lift_quotas(&limited_products);
         response
     }
 
     /// Applies a command that this shard serves and that its caller may submit.
-    fn apply_admitted(&mut self, proposed_time_ns: u64, number: u16, body: &[u8]) -> io::Result<Bytes> {
+    fn apply_admitted_command(
+        &mut self,
+        proposed_time_ns: u64,
+        number: u16,
+        body: &[u8],
+    ) -> io::Result<Bytes> {
         let counts = self.command_usage(number, body);
         let response = match number {
             steps::kind::RESERVE_ON_SOURCE => self.apply_outgoing(
                 proposed_time_ns,
-                steps::borrow_aligned_records(body).map_err(invalid_entry)?,
+                steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
                 CrossShardFlags::Trusted,
             )?,
             steps::kind::APPLY_LEG_ON_TARGET => {
-                let (pair, legs) = steps::decode_step(body).map_err(invalid_entry)?;
+                let (pair, legs) = steps::decode_step(body).map_err(invalid_entry_error)?;
                 self.apply_incoming(proposed_time_ns, pair, legs)?
             }
             steps::kind::ABANDON_LEG_ON_TARGET => {
-                let (_pair, legs) = steps::decode_step(body).map_err(invalid_entry)?;
+                let (_pair, legs) = steps::decode_step(body).map_err(invalid_entry_error)?;
                 self.abort_legs(proposed_time_ns, legs)?
             }
             steps::kind::DECIDE_ON_SOURCE => self.apply_leg_decisions(
                 proposed_time_ns,
-                steps::borrow_aligned_records(body).map_err(invalid_entry)?,
+                steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
             )?,
             steps::kind::END_LEG_ON_TARGET => {
-                let (_pair, ends) = steps::decode_step(body).map_err(invalid_entry)?;
+                let (_pair, ends) = steps::decode_step(body).map_err(invalid_entry_error)?;
                 self.resolve_legs(proposed_time_ns, ends)?
             }
             steps::kind::ACTIVATE_BEHAVIOUR => {
                 let version = <[u8; 2]>::try_from(body)
-                    .map_err(|_| invalid_entry("a behaviour version must be two bytes"))?;
+                    .map_err(|_| invalid_entry_error("a behaviour version must be two bytes"))?;
                 self.set_behaviour(u16::from_le_bytes(version))?;
                 Bytes::new()
             }
             steps::kind::REPLACE_GRANTS => self.apply_grants(proposed_time_ns, body)?,
             steps::kind::DAILY_ALLOWANCE => self.apply_daily_total(proposed_time_ns, body)?,
-            steps::kind::RECORD_LEG_END_ON_SOURCE => {
-                self.remove_completed(steps::borrow_aligned_records(body).map_err(invalid_entry)?)
-            }
+            steps::kind::RECORD_LEG_END_ON_SOURCE => self.remove_completed_transfers(
+                steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
+            ),
             kind::CREATE_TRANSFERS if self.may_resolve_cross_shard(body)? => self.apply_outgoing(
                 proposed_time_ns,
-                steps::borrow_aligned_records(body).map_err(invalid_entry)?,
+                steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
                 CrossShardFlags::Untrusted,
             )?,
             kind::CREATE_TRANSFERS_WITH_BALANCES | kind::END_CHAINS
@@ -374,13 +379,13 @@ impl ShardLedger {
                 self.apply_hiding_cross_shard(proposed_time_ns, number, body)?
             }
             kind::BEHAVE => {
-                return Err(invalid_entry(
+                return Err(invalid_entry_error(
                     "only the cluster directory may change a shard's behaviour version",
                 ));
             }
             _book => replies::pack(&self.timestamp_and_apply(
                 proposed_time_ns,
-                &Command::of_log(number, body).map_err(invalid_entry)?,
+                &Command::of_log(number, body).map_err(invalid_entry_error)?,
             )?),
         };
         self.record_usage(counts, number, &response);
@@ -424,7 +429,7 @@ impl ShardLedger {
             | Reply::Loans(_)
             | Reply::Agreements(_)
             | Reply::Batch(_)
-            | Reply::Done => Err(invalid_entry("unexpected reply to a transfer command")),
+            | Reply::Done => Err(invalid_entry_error("unexpected reply to a transfer command")),
         }
     }
 
@@ -445,7 +450,7 @@ impl ShardLedger {
     }
 
     /// Posts transfers, of which those in `due` pay an amount due on a claim.
-    fn post_due(
+    fn post_with_claim_payments(
         &mut self,
         proposed_time_ns: u64,
         events: &[Transfer],
@@ -486,14 +491,15 @@ impl ShardLedger {
             }
             let mut retry_outcomes = self.post_transfers(proposed_time_ns, &retries)?.into_iter();
             for (outcome, _) in outcomes.iter_mut().zip(&taken).filter(|(_, is_taken)| **is_taken) {
-                *outcome =
-                    retry_outcomes.next().ok_or_else(|| invalid_entry("a post or void has no outcome"))?;
+                *outcome = retry_outcomes
+                    .next()
+                    .ok_or_else(|| invalid_entry_error("a post or void has no outcome"))?;
             }
         }
     }
 
     /// Returns this step id or, if it is taken, the first free id derived from it.
-    fn free_id(&self, mut id: TransferId, step: Step) -> io::Result<TransferId> {
+    fn find_unused_step_id(&self, mut id: TransferId, step: Step) -> io::Result<TransferId> {
         while self.find_transfer_record(id)?.is_some() {
             id = step_id(id, step);
         }
@@ -524,10 +530,10 @@ impl ShardLedger {
             return Ok(false);
         }
         if number == kind::END_CHAINS {
-            let ends: &[ChainEnd] = steps::borrow_aligned_records(body).map_err(invalid_entry)?;
+            let ends: &[ChainEnd] = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
             return Ok(ends.iter().any(|end| self.is_payee_leg(end.pending_id)));
         }
-        let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry)?;
+        let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
         Ok(events
             .iter()
             .any(|event| event.flags.intersects(POST_OR_VOID_FLAGS) && self.is_payee_leg(event.pending_id)))
@@ -537,18 +543,22 @@ impl ShardLedger {
         if self.cross_shard_transfers.is_empty() && self.slot_ownership.is_none() {
             return self.resolves_payee_leg(kind::CREATE_TRANSFERS, body);
         }
-        let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry)?;
+        let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
         Ok(events.iter().any(|event| event.flags.intersects(POST_OR_VOID_FLAGS)))
     }
 
     /// Opens any missing clearing accounts to or from other shards.
-    fn open_clearing(&mut self, proposed_time_ns: u64, ids: &ClearingAccounts) -> io::Result<()> {
+    fn open_missing_clearing_accounts(
+        &mut self,
+        proposed_time_ns: u64,
+        ids: &ClearingAccounts,
+    ) -> io::Result<()> {
         let accounts = self.shard.book().accounts();
         let missing = ids.0.iter().filter(|(id, _)| accounts.slot_of(*id).is_none());
         let account = |(id, ledger): &(AccountId, LedgerCode)| Account {
             id: *id,
             ledger: *ledger,
-            code: CLEARING_CODE,
+            code: CLEARING_ACCOUNT_CODE,
             ..Account::default()
         };
         let missing: Vec<Account> = missing.map(account).collect();

@@ -127,7 +127,7 @@ impl Caller {
     /// Marks the caller to be recorded in the ledger's log. `grants` is the grants version, or `None` if the
     /// log does not record callers. Nodes are never recorded, because benchmarks and tests use node
     /// certificates.
-    pub(crate) fn named_in_log(self, grants: Option<u32>) -> Self {
+    pub(crate) fn with_logged_identity(self, grants: Option<u32>) -> Self {
         let principal = self.principal.as_ref().filter(|principal| principal.kind() != PrincipalKind::Node);
         let logged_identity = principal
             .zip(grants)
@@ -137,7 +137,7 @@ impl Caller {
 
     /// Creates an in-process caller, as if authenticated by a certificate.
     pub(crate) fn in_process(principal: &Principal, grants: Option<u32>) -> Self {
-        Self::new(Some(principal.clone()), "certificate", None).named_in_log(grants)
+        Self::new(Some(principal.clone()), "certificate", None).with_logged_identity(grants)
     }
 
     /// Sets the caller's stated reason.
@@ -191,9 +191,13 @@ impl Caller {
     }
 
     /// Creates the caller for an approved proposal, acting as its proposer.
-    pub(crate) fn from_proposal(principal: &Principal, approved_by: &Principal, grants: Option<u32>) -> Self {
+    pub(crate) fn from_approved_proposal(
+        principal: &Principal,
+        approved_by: &Principal,
+        grants: Option<u32>,
+    ) -> Self {
         let caller = Self { is_approved: true, ..Self::new(Some(principal.clone()), "proposal", None) }
-            .named_in_log(grants);
+            .with_logged_identity(grants);
         caller.record_authorisation(grants.unwrap_or_default(), Some(approved_by));
         caller
     }

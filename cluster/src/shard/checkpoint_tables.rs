@@ -28,7 +28,7 @@ const GRANTS_TABLE: u16 = 259;
 const INITIATORS_TABLE: u16 = 260;
 
 /// Returns a [`TIME_PAGE`] without a position in a followed log.
-pub(super) fn time_page(books: &ShardLedger, latest_log_time: u64) -> Vec<u8> {
+pub(super) fn encode_time_page(books: &ShardLedger, latest_log_time: u64) -> Vec<u8> {
     let mut page = vec![0; PAGE_BYTES];
     page[..8].copy_from_slice(&books.clock_slew().proposed.to_le_bytes());
     page[8..16].copy_from_slice(&latest_log_time.to_le_bytes());
@@ -37,7 +37,10 @@ pub(super) fn time_page(books: &ShardLedger, latest_log_time: u64) -> Vec<u8> {
 
 /// Returns the pages of the tables that every checkpoint writes in full. Forwarding records and customer records are
 /// written separately.
-pub(super) fn cluster_pages(books: &ShardLedger, time_page: Vec<u8>) -> io::Result<Vec<(PageId, Vec<u8>)>> {
+pub(super) fn encode_cluster_table_pages(
+    books: &ShardLedger,
+    time_page: Vec<u8>,
+) -> io::Result<Vec<(PageId, Vec<u8>)>> {
     let paged = |table, pages: Vec<Vec<u8>>| {
         (0..).zip(pages).map(move |(page, bytes)| (PageId { table, page }, bytes))
     };
@@ -108,7 +111,7 @@ pub(crate) fn restore_ledger(
     Ok(ShardLedger::new(number, shard, cross_shard_table, slot_ownership)
         .with_customer_records(record_pages.decode().map_err(io::Error::other)?)
         .with_behaviour(behaviour, behaviour_max)?
-        .with_id_records(forwarding_records)
+        .with_forwarding_records(forwarding_records)
         .with_lending_quotas(
             quotas.decode("the lending quotas").map_err(io::Error::other)?.unwrap_or_default(),
         )
@@ -117,6 +120,6 @@ pub(crate) fn restore_ledger(
 }
 
 /// Returns the latest log time in a checkpoint's [`TIME_PAGE`].
-pub(crate) fn log_time_in(page: &[u8]) -> u64 {
+pub(crate) fn decode_latest_log_time(page: &[u8]) -> u64 {
     page.get(8..).and_then(<[u8]>::first_chunk).map_or(0, |time| u64::from_le_bytes(*time))
 }

@@ -1,21 +1,21 @@
 //! The start of a shard that a split creates from a snapshot of its parent.
 
 use super::checkpoint_tables::TIME_PAGE;
-use super::machine::followed::{last_followed_index, set_copied_at, set_last_followed_index};
-use super::meta::read_meta;
+use super::machine::followed::{last_followed_index, set_last_followed_index, write_copied_at_index};
+use super::meta::read_snapshot_mark;
 use super::snapshot::install::SnapshotRewrite;
 use fen_raft::SnapshotMark;
 use fen_store::checkpoint::PageId;
 use std::io;
 
 /// The start of a new shard's log. A preliminary copy has a mark without a position.
-pub(crate) struct CopyStart {
+pub(crate) struct CopiedShardLogStart {
     pub(crate) mark: SnapshotMark,
     /// On a standby: the entry of the followed log at which the parent must be.
     pub(crate) followed: Option<u64>,
 }
 
-impl SnapshotRewrite for CopyStart {
+impl SnapshotRewrite for CopiedShardLogStart {
     fn mark(&self) -> &SnapshotMark {
         &self.mark
     }
@@ -28,8 +28,8 @@ impl SnapshotRewrite for CopyStart {
                 "the parent shard is not at the entry at which the primary copied it",
             ));
         }
-        let own = read_meta(header)?.position.map_or(0, |position| position.index);
-        set_copied_at(page, self.followed.unwrap_or(own));
+        let own = read_snapshot_mark(header)?.position.map_or(0, |position| position.index);
+        write_copied_at_index(page, self.followed.unwrap_or(own));
         set_last_followed_index(page, self.followed.map(|_| start.index));
         Ok(())
     }

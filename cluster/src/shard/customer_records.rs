@@ -133,7 +133,7 @@ pub(crate) struct CustomerRecords(Arc<RecordsState>);
 
 impl CustomerRecords {
     /// Returns whether no command has been applied yet.
-    pub(crate) fn is_unused(&self) -> bool {
+    pub(crate) fn has_no_applied_commands(&self) -> bool {
         self.0.recent_commands.is_empty()
     }
 
@@ -142,7 +142,7 @@ impl CustomerRecords {
         self.0.is_migrated
     }
 
-    pub(crate) fn has_applied(&self, command: u128) -> bool {
+    pub(crate) fn has_applied_command(&self, command: u128) -> bool {
         self.0.recent_commands.contains(&command)
     }
 
@@ -162,7 +162,7 @@ impl CustomerRecords {
     }
 
     /// Returns the slots that have records.
-    pub(crate) fn slots(&self) -> impl Iterator<Item = Slot> {
+    pub(crate) fn occupied_slots(&self) -> impl Iterator<Item = Slot> {
         self.0.slots.keys().copied()
     }
 
@@ -202,11 +202,11 @@ impl CustomerRecords {
         let is_shared = |slot: &Slot| {
             self.0.slots.get(slot).zip(other.0.slots.get(slot)).is_some_and(|(a, b)| Arc::ptr_eq(a, b))
         };
-        self.slots().chain(other.slots()).filter(|slot| !is_shared(slot)).collect()
+        self.occupied_slots().chain(other.occupied_slots()).filter(|slot| !is_shared(slot)).collect()
     }
 
     /// Returns the records of a slot that another clone lacks, has in addition or has in another version.
-    pub(crate) fn changed_records(&self, other: &Self, slot: Slot) -> Vec<CustomerRecordId> {
+    pub(crate) fn changed_record_ids(&self, other: &Self, slot: Slot) -> Vec<CustomerRecordId> {
         let (mut changed, mut others) = (Vec::new(), other.records_in_slot(slot).peekable());
         for (id, record) in self.records_in_slot(slot) {
             while let Some((removed, _)) = others.next_if(|(other_id, _)| *other_id < id) {
@@ -223,7 +223,7 @@ impl CustomerRecords {
 
     /// Applies a command, unless it was applied before. Returns `false` on a version conflict.
     pub(crate) fn apply(&mut self, command: RecordsCommand) -> bool {
-        if self.has_applied(command.id) {
+        if self.has_applied_command(command.id) {
             return true;
         }
         let is_current = |write: &RecordWrite| {
@@ -235,7 +235,7 @@ impl CustomerRecords {
         }
         for RecordWrite { id, record, .. } in command.writes {
             if record.is_erased() && id.payment.is_none() {
-                self.erase_texts(id.customer, record.version);
+                self.erase_payment_texts(id.customer, record.version);
             }
             self.insert(id, record);
         }
@@ -248,7 +248,7 @@ impl CustomerRecords {
         true
     }
 
-    fn erase_texts(&mut self, customer: u64, version: u64) {
+    fn erase_payment_texts(&mut self, customer: u64, version: u64) {
         let texts =
             self.records_of_customer(customer).filter(|(id, text)| id.payment.is_some() && !text.is_erased());
         let versions: Vec<_> = texts.map(|(id, text)| (id, text.version.saturating_add(1))).collect();
@@ -268,7 +268,7 @@ impl CustomerRecords {
 
     /// Drops the records of the slots that another shard has taken over.
     pub(crate) fn retain_slots(&mut self, is_served: impl Fn(Slot) -> bool) {
-        if self.slots().all(&is_served) {
+        if self.occupied_slots().all(&is_served) {
             return;
         }
         let state = Arc::make_mut(&mut self.0);

@@ -4,7 +4,7 @@ use thiserror::Error;
 
 /// The reason why the records of a command, such as a cross-shard step, are invalid.
 #[derive(PartialEq, Eq, Debug, Error)]
-pub enum StepError {
+pub enum CommandRecordsError {
     /// The body is shorter than the header that names the two shards.
     #[error("step command lacks its shard header")]
     MissingHeader,

@@ -16,7 +16,7 @@ pub(crate) const CHANGE_FORWARDING_RECORDS: u16 = 330;
 pub(crate) const ADVANCE_BACKFILL_STAGE: u16 = 331;
 
 /// The size of an encoded entry.
-pub(crate) const ENTRY_BYTES: usize = 34;
+pub(crate) const ID_ENTRY_BYTES: usize = 34;
 
 /// A value that is encoded as one byte.
 pub(crate) trait SingleByteEncoding: Copy + PartialEq + 'static {
@@ -129,7 +129,7 @@ impl<C: SingleByteEncoding> IdEntry<C> {
     }
 
     fn read(mut bytes: &[u8]) -> Option<Self> {
-        if bytes.len() != ENTRY_BYTES {
+        if bytes.len() != ID_ENTRY_BYTES {
             return None;
         }
         let (id, owner, generation) =
@@ -141,7 +141,7 @@ impl<C: SingleByteEncoding> IdEntry<C> {
 
 /// Encodes a list of entries.
 pub(crate) fn encode<C: SingleByteEncoding>(entries: &[IdEntry<C>]) -> Bytes {
-    let mut bytes = Vec::with_capacity(entries.len() * ENTRY_BYTES);
+    let mut bytes = Vec::with_capacity(entries.len() * ID_ENTRY_BYTES);
     for entry in entries {
         entry.encode_into(&mut bytes);
     }
@@ -150,7 +150,7 @@ pub(crate) fn encode<C: SingleByteEncoding>(entries: &[IdEntry<C>]) -> Bytes {
 
 /// Decodes a list of entries, or returns `None` if it is malformed.
 pub(crate) fn decode<C: SingleByteEncoding>(bytes: &[u8]) -> Option<Vec<IdEntry<C>>> {
-    bytes.chunks(ENTRY_BYTES).map(IdEntry::read).collect()
+    bytes.chunks(ID_ENTRY_BYTES).map(IdEntry::read).collect()
 }
 
 /// Returns whether a command kind is one of the above.
@@ -161,7 +161,8 @@ pub(crate) fn is_record_command(number: u16) -> bool {
 /// Returns whether every replica can decode the body of such a command.
 pub(crate) fn is_valid_command(number: u16, body: &[u8]) -> bool {
     if number == CHANGE_FORWARDING_RECORDS {
-        body.len() <= fen_book::EVENTS_MAX * ENTRY_BYTES && decode::<ForwardingRecordChange>(body).is_some()
+        body.len() <= fen_book::EVENTS_MAX * ID_ENTRY_BYTES
+            && decode::<ForwardingRecordChange>(body).is_some()
     } else {
         matches!(body, [stage] if BackfillStage::from_number(*stage).is_some())
     }

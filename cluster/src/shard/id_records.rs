@@ -11,9 +11,9 @@
 
 use crate::shard::error::CheckpointTableError;
 use crate::shard::id_entries::{
-    self, BackfillStage, ENTRY_BYTES, ForwardingRecordChange, IdEntry, SingleByteEncoding,
+    self, BackfillStage, ForwardingRecordChange, ID_ENTRY_BYTES, IdEntry, SingleByteEncoding,
 };
-use crate::shard::new_ids::{IdKind, OwnedId, OwningCustomer, home_slot};
+use crate::shard::new_ids::{IdKind, OwnedId, OwningCustomer, home_slot_of_id};
 use crate::shard::page_changes::PageChanges;
 use bytes::BufMut;
 use fen_book::home::Slots;
@@ -24,8 +24,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) const FORWARDING_RECORDS_TABLE_ID: u16 = 270;
 
 /// A page starts with the latest generation (`u64`), its number of records (`u16`) and the stage.
-const HEADER_BYTES: usize = 11;
-const RECORDS_PER_PAGE: usize = (PAGE_BYTES - HEADER_BYTES) / ENTRY_BYTES;
+const FORWARDING_PAGE_HEADER_BYTES: usize = 11;
+const RECORDS_PER_PAGE: usize = (PAGE_BYTES - FORWARDING_PAGE_HEADER_BYTES) / ID_ENTRY_BYTES;
 
 /// Returns the page of the record with this generation.
 fn page_of_generation(generation: u64) -> u32 {
@@ -36,7 +36,7 @@ fn page_of_generation(generation: u64) -> u32 {
 fn encode_page(generation: u64, stage: BackfillStage, records: &[u8]) -> Vec<u8> {
     let mut page = Vec::with_capacity(PAGE_BYTES);
     page.put_u64_le(generation);
-    page.put_u16_le(u16::try_from(records.len() / ENTRY_BYTES).expect("a page has few records"));
+    page.put_u16_le(u16::try_from(records.len() / ID_ENTRY_BYTES).expect("a page has few records"));
     page.put_u8(stage.number());
     page.put_slice(records);
     page.resize(PAGE_BYTES, 0);
@@ -112,9 +112,9 @@ impl ForwardingRecords {
 
     /// Drops the records whose home slot is not one of these.
     pub(crate) fn retain_served_slots(&mut self, served: &Slots) {
-        self.records.retain(|(_, id), _| served.has(home_slot(*id)));
+        self.records.retain(|(_, id), _| served.has(home_slot_of_id(*id)));
         for (page, keys) in &mut self.pages {
-            keys.retain(|(_, id)| served.has(home_slot(u128::from_le_bytes(*id))));
+            keys.retain(|(_, id)| served.has(home_slot_of_id(u128::from_le_bytes(*id))));
             keys.shrink_to_fit();
             self.dirty.insert(*page);
         }
@@ -122,7 +122,7 @@ impl ForwardingRecords {
 
     /// Encodes all records, in order.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(self.records.len() * ENTRY_BYTES);
+        let mut bytes = Vec::with_capacity(self.records.len() * ID_ENTRY_BYTES);
         for (&(kind, id), &(owner, generation)) in &self.records {
             IdEntry { object: OwnedId { kind, id, owner }, generation, code: () }.encode_into(&mut bytes);
         }
@@ -131,7 +131,7 @@ impl ForwardingRecords {
 
     /// Returns the changes since the previous call, in which each page is a group of its own. An unused table has
     /// no pages, so that earlier releases can read the checkpoint.
-    pub(crate) fn take_changes(&mut self) -> PageChanges {
+    pub(crate) fn take_page_changes(&mut self) -> PageChanges {
         let (mut changes, dirty) = (PageChanges::default(), std::mem::take(&mut self.dirty));
         let id = |page| PageId { table: FORWARDING_RECORDS_TABLE_ID, page };
         if self.generation > 0 || self.stage != BackfillStage::Pending {
@@ -143,7 +143,7 @@ impl ForwardingRecords {
                 changes.kept.insert(*page);
                 continue;
             }
-            let mut records = Vec::with_capacity(keys.len() * ENTRY_BYTES);
+            let mut records = Vec::with_capacity(keys.len() * ID_ENTRY_BYTES);
             for record in keys.iter().filter_map(|(kind, id)| self.get(*kind, u128::from_le_bytes(*id))) {
                 record.encode_into(&mut records);
             }
@@ -163,7 +163,7 @@ impl ForwardingRecords {
         let (stage, rest) = rest.split_first()?;
         self.generation = self.generation.max(u64::from_le_bytes(*generation));
         self.advance_backfill_stage(BackfillStage::from_number(*stage)?);
-        let records = rest.get(..usize::from(u16::from_le_bytes(*count)) * ENTRY_BYTES)?;
+        let records = rest.get(..usize::from(u16::from_le_bytes(*count)) * ID_ENTRY_BYTES)?;
         for IdEntry { object, generation, .. } in id_entries::decode::<()>(records)? {
             self.insert(object, generation);
         }
@@ -180,7 +180,7 @@ mod tests {
         records: &mut ForwardingRecords,
         disk: &mut BTreeMap<u32, Vec<u8>>,
     ) -> usize {
-        let changes = records.take_changes();
+        let changes = records.take_page_changes();
         let written = changes.written.len();
         disk.retain(|page, _| changes.kept.contains(page));
         disk.extend(changes.written.into_iter().map(|(id, bytes)| (id.page, bytes)));

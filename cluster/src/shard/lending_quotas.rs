@@ -126,7 +126,7 @@ impl LendingQuotas {
 
     /// Returns the part of the limits that is not this shard's, for a command that the quota covers. An exclusive
     /// grant ends with that command, because repayments on other shards make it outdated.
-    pub(crate) fn start_command(&mut self, product: ProductId) -> ProductUsage {
+    pub(crate) fn begin_command_under_quota(&mut self, product: ProductId) -> ProductUsage {
         let Some(quota) = self.0.get_mut(&product) else { return [0; 2] };
         quota.is_exclusive = false;
         [0, 1]

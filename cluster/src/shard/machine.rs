@@ -18,8 +18,8 @@ mod sealer;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use super::checkpoint_tables::{cluster_pages, restore_ledger, time_page};
-use super::meta::{read_meta, write_meta};
+use super::checkpoint_tables::{encode_cluster_table_pages, encode_time_page, restore_ledger};
+use super::meta::{append_snapshot_mark, read_snapshot_mark};
 use super::proposer_hints::ProposerHints;
 use crate::entry_batch::{self, PackedCommand};
 use crate::environment::ApplyObserver;
@@ -29,10 +29,12 @@ use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::{FailedCommand, ShardFailures, quarantined_item};
-use crate::shard::snapshot::{CheckpointRequest, CheckpointStage, ClearingSlots, ShardSnapshot, install};
+use crate::shard::snapshot::{
+    CheckpointRequest, CheckpointStage, ClearingAccountSlots, ShardSnapshot, install,
+};
 use aligned_buffer::AlignedBuffer;
 use bytes::{Bytes, BytesMut};
-use checkpoint_writer::{CheckpointStep, CheckpointWriter};
+use checkpoint_writer::{CheckpointWriteProgress, CheckpointWriter};
 use fen_api::wire::PictureCut;
 use fen_ledger::shard::{CheckpointHeader, Repairer, Shard};
 use fen_raft::{
@@ -78,7 +80,7 @@ pub struct ShardMachine {
     meta: SnapshotMark,
     /// The cross-shard balances in the current checkpoint and in the one being written.
     cuts: [Arc<PictureCut>; 2],
-    clearing: ClearingSlots,
+    clearing: ClearingAccountSlots,
     /// The checkpoint that a backup is waiting for.
     backup_request: Option<CheckpointRequest>,
     /// The last applied entry, and the reads scheduled to run after given entries.
@@ -136,9 +138,10 @@ impl ShardMachine {
     ) -> io::Result<Self> {
         let mut store = shard_folder.open_checkpoint_store()?;
         let books = restore_ledger(number, behaviour_max, &store, &journal)?;
-        let meta = read_meta(store.header())?;
+        let meta = read_snapshot_mark(store.header())?;
         let current_checkpoint = store.current();
-        let (latest_log_time, followed, copied_at) = followed::read_times(&current_checkpoint)?;
+        let (latest_log_time, followed, copied_at) =
+            followed::read_checkpoint_time_page(&current_checkpoint)?;
         let settled =
             CheckpointHeader::read_from_prefix(store.header()).map_or(0, |(header, _)| header.book.chunk);
         let disk_space = disk_space.clone_with_own_close_flag();
@@ -149,7 +152,7 @@ impl ShardMachine {
         let checkpoint_writer =
             CheckpointWriter::start(&executor, store, journal, sealed, disk_space.clone())?;
         let (tracker, proposer_hints, aligned) = Default::default();
-        let mut clearing = ClearingSlots::default();
+        let mut clearing = ClearingAccountSlots::default();
         clearing.update(&books);
         let cut = Arc::new(clearing.build_snapshot_cut(&books));
         let machine = Self {
@@ -182,7 +185,7 @@ impl ShardMachine {
             followed,
             copied_at,
         };
-        machine.publish_to_proposer();
+        machine.publish_proposer_hints();
         Ok(machine)
     }
 
@@ -249,7 +252,7 @@ impl ShardMachine {
         result
     }
 
-    fn publish_to_proposer(&self) {
+    fn publish_proposer_hints(&self) {
         // On a standby, the followed log's entries drive expiry.
         let next = self.books.next_expiry().filter(|_| self.followed.is_none());
         self.proposer_hints.publish(next, self.shard().book().behaviour().compresses_log_entries());
@@ -329,7 +332,7 @@ impl ShardMachine {
 
     /// Schedules a read of the ledger right after entry `index`, before the next one is applied, so that all
     /// replicas see the same state. Returns `false` if that point has passed.
-    pub(crate) fn read_after(&mut self, index: u64, read: MachineRead) -> bool {
+    pub(crate) fn schedule_read_after_entry(&mut self, index: u64, read: MachineRead) -> bool {
         let is_upcoming = index >= self.last_applied;
         if is_upcoming {
             self.scheduled_reads.push((index, read));
@@ -435,11 +438,11 @@ impl StateMachine for ShardMachine {
         {
             read(self);
         }
-        self.run_cut_reads(entry_batch::log_time(&entry_batch.body));
+        self.run_cut_reads(entry_batch::entry_batch_log_time(&entry_batch.body));
         self.last_applied = position.index;
-        self.latest_log_time = self.latest_log_time.max(entry_batch::log_time(&entry_batch.body));
+        self.latest_log_time = self.latest_log_time.max(entry_batch::entry_batch_log_time(&entry_batch.body));
         self.log_time.observe(self.latest_log_time);
-        if let Some(response) = self.skip_response(&entry_batch.body) {
+        if let Some(response) = self.response_if_entry_skipped(&entry_batch.body) {
             return Ok(response);
         }
         let commands = entry_batch::unpack_entry_batch(entry_batch.body.clone()).map_err(io::Error::other)?;
@@ -467,8 +470,8 @@ impl StateMachine for ShardMachine {
                 return Err(self.handle_failed_command(position.index, &commands, command_index, &*panic));
             }
         };
-        self.publish_to_proposer();
-        self.tracker.deliver_results(self.books.take_settled());
+        self.publish_proposer_hints();
+        self.tracker.deliver_results(self.books.take_settled_transfers());
         Ok(MachineResponse(packed.freeze()))
     }
 
@@ -479,7 +482,7 @@ impl StateMachine for ShardMachine {
 
     fn deferrable_entries(&self) -> IsDeferrable {
         |entry| {
-            let commands = entry_batch::stored_commands(entry.body.clone()).unwrap_or_default();
+            let commands = entry_batch::parse_stored_commands(entry.body.clone()).unwrap_or_default();
             steps::are_all_pre_decision_steps(
                 commands.iter().map(|command| (command.kind, &command.body[..])),
             )
@@ -492,18 +495,18 @@ impl StateMachine for ShardMachine {
 
     fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<CheckpointProgress> {
         let (frozen, pages) = self.books.shard_mut().freeze(SegmentNumber::FIRST);
-        let mut time_page = time_page(&self.books, self.latest_log_time);
+        let mut time_page = encode_time_page(&self.books, self.latest_log_time);
         followed::set_last_followed_index(&mut time_page, self.followed);
-        followed::set_copied_at(&mut time_page, self.copied_at);
-        let extra_pages = cluster_pages(&self.books, time_page)?;
+        followed::write_copied_at_index(&mut time_page, self.copied_at);
+        let extra_pages = encode_cluster_table_pages(&self.books, time_page)?;
         self.cuts[1] = Arc::new(self.cross_shard_cut());
         let mut header = frozen.as_bytes().to_vec();
-        write_meta(&mut header, &meta);
+        append_snapshot_mark(&mut header, &meta);
         if let Some(backup_request) = &mut self.backup_request {
             backup_request.on_checkpoint_started(meta.position);
         }
-        let customers = self.books.customer_view().records;
-        let beside = (extra_pages, self.books.id_records_mut().take_changes(), customers);
+        let customers = self.books.customer_records_view().records;
+        let beside = (extra_pages, self.books.id_records_mut().take_page_changes(), customers);
         self.checkpoint_writer.begin_checkpoint((&frozen, pages), header, beside, meta)?;
         Ok(CheckpointProgress::InProgress)
     }
@@ -515,9 +518,9 @@ impl StateMachine for ShardMachine {
         // A checkpoint waits for chunks to be sealed, so a sealing error would otherwise go unnoticed.
         self.release_sealed_chunks()?;
         Ok(match self.checkpoint_writer.advance_checkpoint(self.books.shard_mut())? {
-            CheckpointStep::More => CheckpointProgress::InProgress,
-            CheckpointStep::Waiting => CheckpointProgress::Waiting,
-            CheckpointStep::Durable(durable) => {
+            CheckpointWriteProgress::More => CheckpointProgress::InProgress,
+            CheckpointWriteProgress::Waiting => CheckpointProgress::Waiting,
+            CheckpointWriteProgress::Durable(durable) => {
                 self.sealer.set_checkpoint_chunk(durable.chunk);
                 (self.meta, self.current_checkpoint) = (durable.meta, durable.generation);
                 self.cuts[0] = self.cuts[1].clone();
@@ -564,7 +567,7 @@ impl StateMachine for ShardMachine {
         *self = opened.with_failures(failures);
         (self.proposer_hints, self.tracker) = shared;
         self.release_unserved_memory();
-        self.publish_to_proposer();
+        self.publish_proposer_hints();
         if self.meta != state_snapshot.meta {
             return Err(io::Error::other(
                 "the installed snapshot's log position differs from the announced one",

@@ -28,7 +28,7 @@ pub(crate) async fn serve_membership_request<M: StateMachine>(
     }
     match request {
         MembershipRequest::Status => {
-            return Ok(Bytes::from(status_message(group.id(), &status).encode_to_vec()));
+            return Ok(Bytes::from(group_status_to_wire(group.id(), &status).encode_to_vec()));
         }
         MembershipRequest::AddLearner(node) => {
             group.add_learner_nowait(NodeId(node.id), Peer { address: node.peer_address }).await?;
@@ -54,7 +54,7 @@ pub(crate) async fn serve_membership_request<M: StateMachine>(
 }
 
 /// Converts a group's status to its wire message.
-pub(crate) fn status_message(id: GroupId, status: &GroupStatus) -> wire::GroupStatus {
+pub(crate) fn group_status_to_wire(id: GroupId, status: &GroupStatus) -> wire::GroupStatus {
     let numbers = |nodes: &BTreeSet<NodeId>| nodes.iter().map(|node| node.0).collect();
     wire::GroupStatus {
         group: id.0,
@@ -103,7 +103,11 @@ pub(crate) enum MembershipStep {
 }
 
 /// Returns the next step towards the desired voters and learners.
-pub(crate) fn next_step(current: &wire::GroupStatus, desired: &[u64], learners: &[u64]) -> MembershipStep {
+pub(crate) fn next_membership_step(
+    current: &wire::GroupStatus,
+    desired: &[u64],
+    learners: &[u64],
+) -> MembershipStep {
     let desired: BTreeSet<u64> = desired.iter().copied().collect();
     let voters: BTreeSet<u64> = current.voters.iter().copied().collect();
     let is_member = |node: &u64| voters.contains(node) || current.learners.contains(node);
@@ -175,7 +179,7 @@ mod tests {
     ) -> Vec<Vec<u64>> {
         let mut voters = Vec::new();
         for _step in 0..20 {
-            match next_step(&current, desired, learners) {
+            match next_membership_step(&current, desired, learners) {
                 MembershipStep::Done => {
                     assert_eq!(current.learners, learners, "only the desired learners remain");
                     return voters;

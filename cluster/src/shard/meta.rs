@@ -7,7 +7,7 @@ use std::io;
 
 /// Writes the log position after the book's header in a checkpoint: a one-byte presence flag, the term, the
 /// index and the membership.
-pub(super) fn write_meta(bytes: &mut Vec<u8>, meta: &SnapshotMark) {
+pub(super) fn append_snapshot_mark(bytes: &mut Vec<u8>, meta: &SnapshotMark) {
     bytes.push(u8::from(meta.position.is_some()));
     let position = meta.position.unwrap_or_default();
     #[cfg(feature = "mutations")]
@@ -22,7 +22,7 @@ pub(super) fn write_meta(bytes: &mut Vec<u8>, meta: &SnapshotMark) {
 }
 
 /// Reads the log position from a checkpoint header.
-pub(crate) fn read_meta(header: &[u8]) -> io::Result<SnapshotMark> {
+pub(crate) fn read_snapshot_mark(header: &[u8]) -> io::Result<SnapshotMark> {
     if header.is_empty() {
         return Ok(SnapshotMark::default());
     }
@@ -39,11 +39,11 @@ pub(crate) fn read_meta(header: &[u8]) -> io::Result<SnapshotMark> {
 }
 
 /// Replaces the log position in a checkpoint header.
-pub(crate) fn set_meta(header: &mut Vec<u8>, meta: &SnapshotMark) -> io::Result<()> {
+pub(crate) fn replace_snapshot_mark(header: &mut Vec<u8>, meta: &SnapshotMark) -> io::Result<()> {
     if header.len() < size_of::<CheckpointHeader>() {
         return Err(io::Error::other("the checkpoint header is truncated"));
     }
     header.truncate(size_of::<CheckpointHeader>());
-    write_meta(header, meta);
+    append_snapshot_mark(header, meta);
     Ok(())
 }

@@ -58,7 +58,7 @@ impl OwningCustomer {
 
 /// Returns an id's home slot, which is that of an account with the same id. If such an account has no slot, the
 /// lower half of the id determines it. This function must never change.
-pub(crate) fn home_slot(id: u128) -> Slot {
+pub(crate) fn home_slot_of_id(id: u128) -> Slot {
     let slot_of = |id| OwningCustomer::from_account(AccountId::new(id)).slot();
     slot_of(id)
         .or_else(|| slot_of((id & u128::from(u64::MAX)).max(1)))
@@ -93,7 +93,7 @@ impl IdKind {
     pub(crate) fn id_at(self, book: &Book, position: usize) -> Option<u128> {
         match self {
             Self::Loan => book.loans().id_at(position),
-            Self::Receivable => book.receivables().id_at(position),
+            Self::Receivable => book.receivables().claim_id_at(position),
             Self::Decision => book.decisions().id_at(position),
         }
     }
@@ -116,34 +116,34 @@ impl IdState {
 }
 
 /// Returns the id of the loan that a command creates if it does not exist yet.
-pub(crate) fn opened_loan(order: &LoanOrder) -> Option<u128> {
+pub(crate) fn opened_loan_id(order: &LoanOrder) -> Option<u128> {
     matches!(order.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_)).then_some(order.loan_id)
 }
 
 /// Returns the id of the receivable that a command confirms.
-pub(crate) fn confirmed_receivable(order: &AgreementOrder) -> Option<u128> {
+pub(crate) fn confirmed_receivable_id(order: &AgreementOrder) -> Option<u128> {
     let AgreementAction::Receivable(receivable) = &order.act else { return None };
     matches!(receivable.act, ReceivableAction::Confirm { .. }).then_some(receivable.receivable_id)
 }
 
 /// Returns the id of the decision that a command records.
-pub(crate) fn recorded_decision(order: &AgreementOrder) -> Option<u128> {
+pub(crate) fn recorded_decision_id(order: &AgreementOrder) -> Option<u128> {
     let AgreementAction::Decide(decision) = &order.act else { return None };
     Some(decision.id)
 }
 
 /// Returns the loan that an event may create.
 pub(crate) fn created_by_loan_event(order: &LoanOrder) -> Option<OwnedId> {
-    let id = opened_loan(order)?;
+    let id = opened_loan_id(order)?;
     Some(OwnedId { kind: IdKind::Loan, id, owner: OwningCustomer::from_account(order.act.account()?) })
 }
 
 /// Returns the receivable, takings loan or decision that an operation may create.
-pub(crate) fn created_by_agreement(order: &AgreementOrder) -> Option<OwnedId> {
-    let receivable = confirmed_receivable(order).map(|id| (IdKind::Receivable, id));
+pub(crate) fn id_created_by_agreement(order: &AgreementOrder) -> Option<OwnedId> {
+    let receivable = confirmed_receivable_id(order).map(|id| (IdKind::Receivable, id));
     let loan =
-        order.act.microfinance().and_then(MicrofinanceAction::new_loan_id).map(|id| (IdKind::Loan, id));
-    let (kind, id) = receivable.or(loan).or(recorded_decision(order).map(|id| (IdKind::Decision, id)))?;
+        order.act.as_microfinance().and_then(MicrofinanceAction::new_loan_id).map(|id| (IdKind::Loan, id));
+    let (kind, id) = receivable.or(loan).or(recorded_decision_id(order).map(|id| (IdKind::Decision, id)))?;
     Some(OwnedId { kind, id, owner: OwningCustomer::from_account(order.account_id) })
 }
 
@@ -165,7 +165,9 @@ pub(crate) fn ids_created_by_command(command_kind: u16, body: &[u8]) -> Vec<Owne
             Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) | Err(_) => Vec::new(),
         },
         kind::AGREEMENTS => match AgreementCommand::decode(body) {
-            Ok(AgreementCommand::Orders(orders)) => orders.iter().filter_map(created_by_agreement).collect(),
+            Ok(AgreementCommand::Orders(orders)) => {
+                orders.iter().filter_map(id_created_by_agreement).collect()
+            }
             Ok(AgreementCommand::Lend(loans)) => loans.iter().flat_map(created_by_decided_loan).collect(),
             Ok(AgreementCommand::PutProduct(_)) | Err(_) => Vec::new(),
         },
@@ -177,14 +179,14 @@ pub(crate) fn ids_created_by_command(command_kind: u16, body: &[u8]) -> Vec<Owne
 #[derive(Clone, Default)]
 pub(crate) struct AnnouncedIds {
     ids: Arc<Mutex<BTreeMap<OwnedId, usize>>>,
-    /// The number of [`UnrecordedCommand`]s.
+    /// The number of [`UnrecordedCommandGuard`]s.
     unrecorded: Arc<AtomicUsize>,
 }
 
 /// A guard for a command that may create objects without forwarding records, because it predates the upgrade.
-pub(crate) struct UnrecordedCommand(Arc<AtomicUsize>);
+pub(crate) struct UnrecordedCommandGuard(Arc<AtomicUsize>);
 
-impl Drop for UnrecordedCommand {
+impl Drop for UnrecordedCommandGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::SeqCst);
     }
@@ -194,7 +196,7 @@ impl Drop for UnrecordedCommand {
 pub(crate) struct IdAnnouncementGuard {
     announced: AnnouncedIds,
     ids: Vec<OwnedId>,
-    _unrecorded: Option<UnrecordedCommand>,
+    _unrecorded: Option<UnrecordedCommandGuard>,
 }
 
 impl AnnouncedIds {
@@ -205,7 +207,7 @@ impl AnnouncedIds {
     pub(crate) fn announce(
         &self,
         ids: &[OwnedId],
-        unrecorded: Option<UnrecordedCommand>,
+        unrecorded: Option<UnrecordedCommandGuard>,
     ) -> IdAnnouncementGuard {
         let mut announced = self.lock_ids();
         for id in ids {
@@ -228,9 +230,9 @@ impl AnnouncedIds {
             .any(|(other, _)| other.owner.shares_slot(object.owner))
     }
 
-    pub(crate) fn unrecorded_command(&self) -> UnrecordedCommand {
+    pub(crate) fn track_unrecorded_command(&self) -> UnrecordedCommandGuard {
         self.unrecorded.fetch_add(1, Ordering::SeqCst);
-        UnrecordedCommand(self.unrecorded.clone())
+        UnrecordedCommandGuard(self.unrecorded.clone())
     }
 
     pub(crate) fn has_unrecorded_commands(&self) -> bool {

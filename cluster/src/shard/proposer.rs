@@ -15,7 +15,7 @@ use crate::entry_batch::{self, BODY_BYTES_MAX, EntryBatchPacker, PackedCommand};
 use crate::environment::NodeEnvironment;
 use crate::error::ServeError;
 use crate::shard::audit_cache::AuditCache;
-use crate::shard::books::{WRONG_SHARD, parse_rejection};
+use crate::shard::books::{WRONG_SHARD_RESPONSE, parse_rejection};
 use crate::shard::caller::{CALLER_BYTES_MAX, Caller, LoggedIdentity};
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
@@ -181,7 +181,7 @@ impl Proposer {
     }
 
     /// Returns whether both are clones of the same proposer.
-    pub(crate) fn is_same(&self, other: &Self) -> bool {
+    pub(crate) fn is_same_instance(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.memory_budget, &other.memory_budget)
     }
 
@@ -201,18 +201,18 @@ impl Proposer {
     }
 
     /// Returns the memory used by pending commands, in KiB.
-    pub(crate) fn waiting_kib(&self) -> u64 {
+    pub(crate) fn pending_command_memory_kib(&self) -> u64 {
         let available = self.memory_budget.available_permits() + self.step_memory_budget.available_permits();
         (PENDING_KIB_MAX + PENDING_STEP_KIB_MAX).saturating_sub(available) as u64
     }
 
     /// Returns the number of commands queued for an entry batch.
-    pub(crate) fn waiting_commands(&self) -> u64 {
+    pub(crate) fn queued_command_count(&self) -> u64 {
         (2 * QUEUE_COMMANDS_MAX).saturating_sub(self.queue.capacity() + self.step_queue.capacity()) as u64
     }
 
     /// Releases expired reservations before a read.
-    pub(crate) async fn release_expired(&self) -> Result<(), ServeError> {
+    pub(crate) async fn release_expired_reservations(&self) -> Result<(), ServeError> {
         if self.hints.next_expiry() <= self.clock.now() {
             match self.submit(PackedCommand { kind: kind::PULSE, body: Bytes::new() }).await {
                 // A full disk accepts no writes, not even a clock pulse, but the existing state can still be
@@ -236,11 +236,11 @@ impl Proposer {
 
     /// Appends a command to the log and returns the book's result once it is applied.
     pub async fn submit(&self, command: PackedCommand) -> Result<Bytes, ServeError> {
-        self.submit_announced(command, None).await
+        self.submit_with_announced_ids(command, None).await
     }
 
     /// Submits a command that uses ids which must be unique in the cluster.
-    pub(crate) async fn submit_announced(
+    pub(crate) async fn submit_with_announced_ids(
         &self,
         command: PackedCommand,
         new_ids: Option<IdAnnouncementGuard>,
@@ -273,7 +273,8 @@ impl Proposer {
         let is_cross_shard_step = steps::kind::is_from_another_shard(command.kind)
             || id_entries::is_record_command(command.kind)
             || command.kind == crate::shard::lending_quotas::QUOTA_COMMAND_KIND;
-        let step = if is_cross_shard_step { Some(self.snapshot_leader.admit_step()?) } else { None };
+        let step =
+            if is_cross_shard_step { Some(self.snapshot_leader.admit_cross_shard_step()?) } else { None };
         let (response, receiver) = oneshot::channel();
         let waiter = ResponseWaiter {
             reply: response,
@@ -288,7 +289,7 @@ impl Proposer {
                     response.map_err(|_| ServeError::Unavailable("the shard has stopped".to_owned()))??;
                 // Retryable: a customer who is moving will shortly be found on the other shard, and missing
                 // grants will shortly arrive.
-                if &response[..] == WRONG_SHARD {
+                if &response[..] == WRONG_SHARD_RESPONSE {
                     return Err(ServeError::Busy);
                 }
                 parse_rejection(&response)
@@ -400,7 +401,7 @@ async fn run_batcher(
             && backlog::should_shed(
                 first.queued_at.elapsed(),
                 first.command.body.len(),
-                queue.client_commands(),
+                queue.client_command_count(),
             )
         {
             drop(first.waiter.reply.send(Err(ServeError::Busy)));
@@ -413,12 +414,12 @@ async fn run_batcher(
             continue;
         }
         let packer = EntryBatchPacker::default().with_compression(hints.allows_compression());
-        let mut builder = BatchBuilder::starting_with(first, packer);
+        let mut builder = BatchBuilder::from_first_command(first, packer);
         let small_permit = if builder.is_small() {
             let is_first = small_slot.available_permits() > 0;
             let Ok(small_permit) = small_slot.clone().acquire_owned().await else { return };
             let expected = batching_delay.expected(if is_first { 0 } else { 1 + queue.len() });
-            carried_over = builder.drain_until(&mut queue, expected).await;
+            carried_over = builder.fill_until_batch_ready(&mut queue, expected).await;
             batching_delay.sets_out(builder.clients, expected);
             Some(small_permit)
         } else {
@@ -449,7 +450,7 @@ struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    fn starting_with(first: QueuedCommand, packer: EntryBatchPacker) -> Self {
+    fn from_first_command(first: QueuedCommand, packer: EntryBatchPacker) -> Self {
         let mut builder = Self { packer, waiters: Vec::new(), clients: 0, bytes: 0, principal: None };
         builder.add(first);
         builder
@@ -459,7 +460,7 @@ impl BatchBuilder {
         if queued.is_abandoned() {
             return;
         }
-        self.set_caller(queued.principal);
+        self.append_caller_marker_if_changed(queued.principal);
         self.bytes += queued.command.body.len();
         self.packer.add_command(&queued.command);
         self.waiters.push(Some(queued.waiter));
@@ -467,7 +468,7 @@ impl BatchBuilder {
     }
 
     /// Appends a marker that names the caller of the following commands, if the caller has changed.
-    fn set_caller(&mut self, principal: Option<LoggedIdentity>) {
+    fn append_caller_marker_if_changed(&mut self, principal: Option<LoggedIdentity>) {
         if principal != self.principal {
             let body = principal.as_ref().map(LoggedIdentity::encode).unwrap_or_default();
             self.packer.add_command(&PackedCommand { kind: steps::kind::SET_CALLER, body });
@@ -486,7 +487,7 @@ impl BatchBuilder {
 
     /// Returns the entry's bytes and the waiters for its responses.
     fn finish(mut self, log_time: u64) -> (Bytes, Vec<Option<ResponseWaiter>>) {
-        self.set_caller(None);
+        self.append_caller_marker_if_changed(None);
         (self.packer.finish_with_log_time(log_time), self.waiters)
     }
 
@@ -507,7 +508,7 @@ impl BatchBuilder {
 
     /// Drains the queue until the expected number of clients has arrived, the batch is no longer small, or
     /// the batching delay expires.
-    async fn drain_until(
+    async fn fill_until_batch_ready(
         &mut self,
         queue: &mut CommandQueues<QueuedCommand>,
         expected: usize,

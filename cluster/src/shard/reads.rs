@@ -30,7 +30,7 @@ use crate::shard::{ShardMachine, membership};
 use bytes::Bytes;
 use fen_access::Principal;
 use fen_api::{records, wire};
-use fen_book::clearing::{Step, as_submitted, is_clearing, step_id};
+use fen_book::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
 use fen_book::home::{Home, home};
 use fen_book::loan::command::LoanCommand;
 use fen_book::{Account, AccountId, Amount, Book, CreateTransferStatus, EVENTS_MAX, Transfer, TransferId};
@@ -51,7 +51,7 @@ const RECEIVABLE_PAYMENTS_MAX: usize = 1_024;
 
 /// The replica that serves a read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum ReadFrom {
+enum ReadReplicaChoice {
     /// The leader, after a quorum confirms its leadership. The read is linearizable.
     Leader,
     /// This replica, from its possibly stale state.
@@ -61,7 +61,7 @@ enum ReadFrom {
 /// Serves the reads of one shard.
 struct ShardReader<'a> {
     proposer: &'a Proposer,
-    from: ReadFrom,
+    from: ReadReplicaChoice,
 }
 
 impl Proposer {
@@ -101,11 +101,11 @@ impl Proposer {
             }
             PeerRequest::Snapshot(request) => self.snapshot_leader().serve(self.group(), request).await,
             PeerRequest::Read(read) => {
-                ShardReader { proposer: self, from: ReadFrom::Leader }.dispatch_query(read).await
+                ShardReader { proposer: self, from: ReadReplicaChoice::Leader }.dispatch_query(read).await
             }
             // The router has already made sure that the replica is caught up.
             PeerRequest::StaleRead(read) | PeerRequest::FollowerRead(read) => {
-                ShardReader { proposer: self, from: ReadFrom::Replica }.dispatch_query(read).await
+                ShardReader { proposer: self, from: ReadReplicaChoice::Replica }.dispatch_query(read).await
             }
         }
     }
@@ -118,7 +118,7 @@ impl ShardReader<'_> {
         match read {
             ShardQuery::Accounts(ids) => self.read_accounts(ids).boxed(),
             ShardQuery::Transfers(ids) => self.read_transfers(ids).boxed(),
-            ShardQuery::AccountTransfers(filter) => self.account_transfers(filter).boxed(),
+            ShardQuery::AccountTransfers(filter) => self.read_account_transfers(filter).boxed(),
             ShardQuery::Balances(filter) => self.read_balance_history(filter).boxed(),
             ShardQuery::Positions(ids) => self.read_account_positions(ids).boxed(),
             ShardQuery::ReservedFor(ids) => self.read_incoming_reservations(ids).boxed(),
@@ -126,39 +126,39 @@ impl ShardReader<'_> {
             ShardQuery::QueryTransfers(filter) => self.query_transfers(filter).boxed(),
             ShardQuery::Loans(ids) => self.read_loans(ids).boxed(),
             ShardQuery::Report(line) => self.run_report_line(line).boxed(),
-            ShardQuery::ReceivablePayments => self.receivable_payments().boxed(),
-            ShardQuery::SecurityReplies(command) => self.security_replies(command).boxed(),
-            ShardQuery::LoansHere(ids) => self.loans_here(ids).boxed(),
-            ShardQuery::LoanIdState(ids) => self.id_state(IdKind::Loan, ids).boxed(),
-            ShardQuery::ReceivableIdState(ids) => self.id_state(IdKind::Receivable, ids).boxed(),
-            ShardQuery::DecisionIdState(ids) => self.id_state(IdKind::Decision, ids).boxed(),
+            ShardQuery::ReceivablePayments => self.read_receivable_payments().boxed(),
+            ShardQuery::SecurityReplies(command) => self.read_loan_security_replies(command).boxed(),
+            ShardQuery::LoansHere(ids) => self.read_local_loan_and_event_ids(ids).boxed(),
+            ShardQuery::LoanIdState(ids) => self.read_id_state(IdKind::Loan, ids).boxed(),
+            ShardQuery::ReceivableIdState(ids) => self.read_id_state(IdKind::Receivable, ids).boxed(),
+            ShardQuery::DecisionIdState(ids) => self.read_id_state(IdKind::Decision, ids).boxed(),
             ShardQuery::LocateIds(query) => self.locate_ids(query).boxed(),
-            ShardQuery::UnrecordedIds(page) => self.unrecorded_ids(page).boxed(),
+            ShardQuery::UnrecordedIds(page) => self.read_unrecorded_ids_page(page).boxed(),
             ShardQuery::LoansOf(ids) => self.read_loans_of_accounts(ids).boxed(),
-            ShardQuery::Verdicts(ids) => self.leg_decisions(ids).boxed(),
+            ShardQuery::Verdicts(ids) => self.read_leg_decisions(ids).boxed(),
             ShardQuery::Moved(query) => self.read_loan_event_amounts(query).boxed(),
             ShardQuery::Totals => self.read_encoded(|machine| trial_balance(machine.books())).boxed(),
             ShardQuery::Audit => self.run_audit(None).boxed(),
             ShardQuery::AuditBehind(index) => self.run_audit(Some(index)).boxed(),
-            ShardQuery::AuditHistory => self.audit_history().boxed(),
+            ShardQuery::AuditHistory => self.precompute_sealed_audit_totals().boxed(),
             ShardQuery::AuditLives(request) => {
                 self.read_encoded(move |shard| audit::audit_loans(shard.books(), request.first)).boxed()
             }
-            ShardQuery::BusinessDate => self.business_date().boxed(),
+            ShardQuery::BusinessDate => self.read_business_date().boxed(),
             ShardQuery::CopiedAt => self.read_copy_position().boxed(),
             ShardQuery::Statement(request) => self.read_statement_page(request).boxed(),
-            ShardQuery::LoanStatement(request) => self.loan_statement(request).boxed(),
+            ShardQuery::LoanStatement(request) => self.read_loan_statement(request).boxed(),
             ShardQuery::AskedBy(ids) => self.read_transfer_submitters(ids).boxed(),
             ShardQuery::OpenedBy(ids) => self.read_account_openers(ids).boxed(),
-            ShardQuery::AllowedToday(person) => self.allowed_today(person).boxed(),
+            ShardQuery::AllowedToday(person) => self.read_principal_daily_totals(person).boxed(),
             ShardQuery::Details(orders) => self.loan_order_details(orders).boxed(),
             ShardQuery::Reservations(ids) => self.read_reservations(ids).boxed(),
             ShardQuery::Authorisation(preview) => self.preview_authorisation(preview).boxed(),
-            ShardQuery::GeneralLedger(request) => self.general_ledger(request).boxed(),
+            ShardQuery::GeneralLedger(request) => self.read_general_ledger(request).boxed(),
             ShardQuery::AccountsAtCut(request) => self.read_at_cut(request, CutContent::Accounts).boxed(),
             ShardQuery::GeneralLedgerAtCut(request) => self.read_at_cut(request, CutContent::Lines).boxed(),
             ShardQuery::TotalsAtCut(request) => self.read_at_cut(request, CutContent::Totals).boxed(),
-            ShardQuery::PayeeSides(request) => self.payee_sides(request).boxed(),
+            ShardQuery::PayeeSides(request) => self.read_payee_sides_at_cut(request).boxed(),
             ShardQuery::Portfolio => self.read_loan_portfolio().boxed(),
             ShardQuery::DayEndStatus => self.day_end_status().boxed(),
             ShardQuery::Feed(request) => self.read_feed_page(request).boxed(),
@@ -175,8 +175,8 @@ impl ShardReader<'_> {
                 self.archive_segments_before(request.before, Some(request.to)).boxed()
             }
             ShardQuery::StateSnapshotPiece(request) => self.state_snapshot_chunk(request).boxed(),
-            ShardQuery::SegmentPiece(request) => self.segment_chunk(request).boxed(),
-            ShardQuery::BackupPiece(request) => self.backup_chunk(request).boxed(),
+            ShardQuery::SegmentPiece(request) => self.read_verified_segment_chunk(request).boxed(),
+            ShardQuery::BackupPiece(request) => self.read_backup_chunk(request).boxed(),
         }
     }
 
@@ -188,19 +188,19 @@ impl ShardReader<'_> {
         Ok(encode_protobuf(&self.read_state(read).await?))
     }
 
-    async fn receivable_payments(&self) -> Result<Bytes, ServeError> {
+    async fn read_receivable_payments(&self) -> Result<Bytes, ServeError> {
         let payments = |book: &Book| {
             let mut payments = book.remainder_payments(RECEIVABLE_PAYMENTS_MAX);
             payments.extend(book.receivable_payments(RECEIVABLE_PAYMENTS_MAX));
             payments
         };
-        self.read_encoded(move |shard| transfer_list(&payments(shard.shard().book()))).await
+        self.read_encoded(move |shard| transfers_to_wire(&payments(shard.shard().book()))).await
     }
 
-    async fn allowed_today(&self, person: wire::Command) -> Result<Bytes, ServeError> {
+    async fn read_principal_daily_totals(&self, person: wire::Command) -> Result<Bytes, ServeError> {
         let now = self.proposer.now();
         let sums = self.read_state(move |shard| {
-            let (grants, day) = (shard.books().grants(), shard.books().totals_day(now));
+            let (grants, day) = (shard.books().grants(), shard.books().day_for_daily_totals(now));
             person
                 .json
                 .parse::<Principal>()
@@ -231,12 +231,12 @@ impl ShardReader<'_> {
         Ok(Bytes::copy_from_slice(&at.to_le_bytes()))
     }
 
-    async fn business_date(&self) -> Result<Bytes, ServeError> {
+    async fn read_business_date(&self) -> Result<Bytes, ServeError> {
         let date = self.read_state(|shard| shard.shard().book().loans().business_date()).await?;
         Ok(date.map_or_else(Bytes::new, |date| Bytes::copy_from_slice(&date.get().to_le_bytes())))
     }
 
-    async fn backup_chunk(&self, request: wire::BackupPieceRequest) -> Result<Bytes, ServeError> {
+    async fn read_backup_chunk(&self, request: wire::BackupPieceRequest) -> Result<Bytes, ServeError> {
         let result = self
             .proposer
             .executor()
@@ -253,7 +253,7 @@ impl ShardReader<'_> {
         })
     }
 
-    async fn leg_decisions(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn read_leg_decisions(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> = decode_ids(&ids)?.into_iter().map(TransferId::new).collect();
         let verdicts = self.read_state(move |machine| {
             let verdict = |id: &TransferId| {
@@ -274,16 +274,16 @@ impl ShardReader<'_> {
     ) -> Result<T, ServeError> {
         let group = self.proposer.group();
         Ok(match self.from {
-            ReadFrom::Leader => {
-                self.proposer.release_expired().await?;
+            ReadReplicaChoice::Leader => {
+                self.proposer.release_expired_reservations().await?;
                 group.read(|machine| machine.read(read)).await?
             }
-            ReadFrom::Replica => group.read_local(|machine| machine.read(read)).await?,
+            ReadReplicaChoice::Replica => group.read_local(|machine| machine.read(read)).await?,
         })
     }
 
     /// Like [`ShardReader::read_state`], but only if this shard serves the given accounts.
-    async fn read_for_accounts<T: Send + 'static>(
+    async fn read_if_serving_accounts<T: Send + 'static>(
         &self,
         accounts: Vec<AccountId>,
         read: impl FnOnce(&ShardLedger, &[AccountId]) -> T + Send + 'static,
@@ -308,7 +308,7 @@ impl ShardReader<'_> {
 
     async fn read_accounts(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
-        let found = self.read_for_accounts(ids, |books, ids| {
+        let found = self.read_if_serving_accounts(ids, |books, ids| {
             let account =
                 |id: &AccountId| books.shard().book().account(*id).map(|account| books.account_view(account));
             let found = ids.iter().map(account);
@@ -322,7 +322,7 @@ impl ShardReader<'_> {
 
     async fn read_account_positions(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
-        let found = self.read_for_accounts(ids, |books, ids| {
+        let found = self.read_if_serving_accounts(ids, |books, ids| {
             let position = |id: &AccountId| {
                 let mut position = books.shard().book().position(*id)?;
                 position.account = books.account_view(position.account);
@@ -380,7 +380,7 @@ impl ShardReader<'_> {
         Ok(encode_protobuf(&wire::Transfers { found: found.iter().map(message).collect() }))
     }
 
-    async fn account_transfers(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
+    async fn read_account_transfers(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
         let mut filter = records::account_filter(&filter).map_err(ServeError::rejected)?;
         if home(filter.account_id) == Home::Everywhere {
             filter.timestamp_min = filter.timestamp_min.max(self.own_history_start().await?);
@@ -395,7 +395,7 @@ impl ShardReader<'_> {
         let transfers =
             self.proposer.read_journal(move || history::account_transfers(&journal, part, &filter)).await?;
         self.check_still_served(filter.account_id).await?;
-        Ok(encode_protobuf(&transfer_list(&client_view(filter.account_id, transfers))))
+        Ok(encode_protobuf(&transfers_to_wire(&transfers_for_account_holder(filter.account_id, transfers))))
     }
 
     async fn read_balance_history(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
@@ -435,7 +435,7 @@ impl ShardReader<'_> {
         let lookup = self.proposer.lookup();
         let query = move || history::query_transfers(&journal, lookup.as_deref(), tail, &filter);
         let transfers = self.proposer.read_journal(query).await?;
-        Ok(encode_protobuf(&transfer_list(&client_view(AccountId::ZERO, transfers))))
+        Ok(encode_protobuf(&transfers_to_wire(&transfers_for_account_holder(AccountId::ZERO, transfers))))
     }
 
     async fn read_loans(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
@@ -444,7 +444,7 @@ impl ShardReader<'_> {
 
     async fn read_loans_of_accounts(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let accounts = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
-        let found = self.read_for_accounts(accounts, |books, accounts| {
+        let found = self.read_if_serving_accounts(accounts, |books, accounts| {
             let book = books.shard().book();
             let account_loans = |account: &AccountId| book.loans().of_account(*account, book.accounts());
             accounts.iter().flat_map(account_loans).collect::<Vec<_>>()
@@ -473,7 +473,7 @@ impl ShardReader<'_> {
         }))
     }
 
-    async fn id_state(&self, id_kind: IdKind, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn read_id_state(&self, id_kind: IdKind, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids = decode_ids(&ids)?;
         // Check announcements first: an id that is no longer announced is either in the ledger or never will
         // be.
@@ -489,7 +489,7 @@ impl ShardReader<'_> {
         Ok(Bytes::copy_from_slice(&[state as u8]))
     }
 
-    async fn loans_here(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn read_local_loan_and_event_ids(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let requested_ids = decode_ids(&ids)?;
         let local_ids = self.read_state(move |shard| {
             let loans = shard.shard().book().loans();
@@ -513,16 +513,16 @@ fn encode_protobuf(message: &impl Message) -> Bytes {
 
 /// Converts records to the account holder's view, from payer to payee. For a clearing account, records are
 /// returned as stored.
-fn client_view(account: AccountId, mut records: Vec<Transfer>) -> Vec<Transfer> {
+fn transfers_for_account_holder(account: AccountId, mut records: Vec<Transfer>) -> Vec<Transfer> {
     if !is_clearing(account) {
         for record in &mut records {
-            *record = as_submitted(record);
+            *record = to_submitted_transfer(record);
         }
     }
     records
 }
 
-fn transfer_list(transfers: &[Transfer]) -> wire::Transfers {
+fn transfers_to_wire(transfers: &[Transfer]) -> wire::Transfers {
     let message = |transfer| wire::FoundTransfer { transfer: Some(records::transfer_message(transfer)) };
     wire::Transfers { found: transfers.iter().map(message).collect() }
 }
@@ -532,7 +532,7 @@ fn trial_balance(books: &ShardLedger) -> wire::TrialBalance {
     wire::TrialBalance { ledgers: sum_by_ledger(books.served_accounts()) }
 }
 
-fn totals_message(ledger: u32, totals: &LedgerTotals, own_accounts: u64) -> wire::LedgerTotals {
+fn ledger_totals_to_wire(ledger: u32, totals: &LedgerTotals, own_accounts: u64) -> wire::LedgerTotals {
     wire::LedgerTotals { own_accounts, ..fen_api::proofs::totals_message(ledger, totals) }
 }
 

@@ -113,7 +113,7 @@ fn op_name(packed: &PackedCommand) -> &'static str {
         kind::LOANS => op(&Command::Loans(&packed.body)),
         kind::AGREEMENTS => op(&Command::Agreements(&packed.body)),
         kind::PULSE => "pulse",
-        step if steps::kind::is_step(step) => "payment_between_shards",
+        step if steps::kind::is_cross_shard_step_kind(step) => "payment_between_shards",
         _cluster => "cluster",
     }
 }
@@ -178,7 +178,7 @@ impl ShardFailures {
     }
 
     /// Returns whether the replica has stopped at a failure that a quorum has not confirmed.
-    pub(crate) fn stays_stopped(&self) -> bool {
+    pub(crate) fn is_stopped_on_unconfirmed_failure(&self) -> bool {
         self.failed_command().is_some() && !self.can_restart()
     }
 

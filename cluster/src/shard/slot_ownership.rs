@@ -140,7 +140,7 @@ impl SlotOwnership {
     }
 
     /// Returns the slots whose reservations this shard decides.
-    pub(crate) fn deciding_slots(&self) -> Slots {
+    pub(crate) fn slots_deciding_reservations(&self) -> Slots {
         self.leaving.as_ref().map_or(self.served, |leaving| self.served.without(&leaving.slots))
     }
 
@@ -160,7 +160,12 @@ impl SlotOwnership {
     }
 
     /// Returns the share of an account's balances that this shard reports.
-    pub(crate) fn own_share(&self, account: AccountId, at: Timestamp, balances: Balances) -> Balances {
+    pub(crate) fn reported_balance_share(
+        &self,
+        account: AccountId,
+        at: Timestamp,
+        balances: Balances,
+    ) -> Balances {
         let excluded = self.epoch_at(at).map_or(&[][..], |epoch| &epoch.apart);
         let Ok(index) = excluded.binary_search_by_key(&account.get(), |(id, _)| *id) else { return balances };
         let [debits_pending, debits_posted, credits_pending, credits_posted] =
@@ -179,7 +184,7 @@ impl SlotOwnership {
             return account;
         }
         let Balances { debits_pending, debits_posted, credits_pending, credits_posted } =
-            self.own_share(account.id, at, account.balances());
+            self.reported_balance_share(account.id, at, account.balances());
         Account { debits_pending, debits_posted, credits_pending, credits_posted, ..account }
     }
 

@@ -32,9 +32,9 @@ pub(crate) mod install;
 mod leader;
 
 pub(crate) use contents::{
-    CONTENTS_PREFIX_BYTES, PagePart, SegmentPart, SnapshotContents, contents_length_of, pack_page_id,
+    CONTENTS_PREFIX_BYTES, PagePart, SegmentPart, SnapshotContents, pack_page_id, parse_contents_length,
 };
-pub(crate) use cut::ClearingSlots;
+pub(crate) use cut::ClearingAccountSlots;
 pub(crate) use leader::SnapshotLeader;
 
 use bytes::Bytes;

@@ -14,21 +14,21 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Returns the source and target shards of a clearing account.
-pub(crate) fn shard_pair(account: u128) -> (u32, u32) {
+pub(crate) fn clearing_account_shards(account: u128) -> (u32, u32) {
     let part = |shift: u32| u32::try_from(account >> shift & 0xfff).unwrap_or(0);
     (part(20), part(8))
 }
 
 /// The count of settled transfers and the sum of their hashes, in two wrapping halves.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub(crate) struct SettledSum {
+pub(crate) struct SettledTransferChecksum {
     pub(crate) count: u64,
     halves: [u128; 2],
 }
 
-impl SettledSum {
+impl SettledTransferChecksum {
     /// Adds the totals reported by another shard.
-    pub(crate) fn add_reported(&mut self, count: u64, checksum: &[u8]) {
+    pub(crate) fn add_reported_totals(&mut self, count: u64, checksum: &[u8]) {
         self.count += count;
         for (sum, half) in self.halves.iter_mut().zip(checksum.chunks_exact(16)) {
             *sum = sum.wrapping_add(half.first_chunk().map_or(0, |half| u128::from_le_bytes(*half)));
@@ -50,7 +50,7 @@ impl SettledSum {
     /// Adds a clearing account's record if it settles a transfer. On both sides, that is a payment under its
     /// own id. For reservations, it is a post on the source, and a leg or the post of a pending leg on the
     /// target.
-    pub(crate) fn add_record(&mut self, record: &Transfer, is_source: bool) {
+    pub(crate) fn add_record_if_settled(&mut self, record: &Transfer, is_source: bool) {
         if record.flags.intersects(TransferFlags::CROSS_SHARD) {
             return self.add_transfer(record.id, record.amount);
         }
@@ -73,15 +73,15 @@ impl SettledSum {
 
 /// The totals of a clearing account's entries up to a cursor.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct AccountTotals {
-    pub(crate) sent: SettledSum,
-    pub(crate) arrived: SettledSum,
+pub(crate) struct ClearingAccountTotals {
+    pub(crate) sent: SettledTransferChecksum,
+    pub(crate) arrived: SettledTransferChecksum,
     /// The last entry included.
     pub(crate) until: Option<Cursor>,
 }
 
 /// The totals of each account since the start of its history.
-type ClearingSums = BTreeMap<(AccountId, Timestamp), AccountTotals>;
+type ClearingSums = BTreeMap<(AccountId, Timestamp), ClearingAccountTotals>;
 
 /// Caches how far each clearing account has been totalled, keyed by the timestamp at which its history
 /// starts. Records are immutable, so the next caller processes only new ones. Detecting corruption in older
@@ -105,7 +105,7 @@ mod tests {
     #[test]
     fn both_sides_of_a_transfer_have_the_same_checksum() {
         let account = clearing_account(3, 7, LedgerCode::new(156)).unwrap();
-        assert_eq!(shard_pair(account.get()), (3, 7));
+        assert_eq!(clearing_account_shards(account.get()), (3, 7));
         let (first, second) = (TransferId::new(11), TransferId::new(12));
         let record = |id, pending_id, amount, flags| Transfer {
             id,
@@ -115,21 +115,22 @@ mod tests {
             ..Transfer::default()
         };
         let (pending, post) = (TransferFlags::PENDING, TransferFlags::POST_PENDING_TRANSFER);
-        let (mut source, mut target) = (SettledSum::default(), SettledSum::default());
+        let (mut source, mut target) =
+            (SettledTransferChecksum::default(), SettledTransferChecksum::default());
         for id in [first, second] {
-            source.add_record(&record(id, TransferId::ZERO, 5, pending), true);
+            source.add_record_if_settled(&record(id, TransferId::ZERO, 5, pending), true);
         }
-        source.add_record(&record(step_id(first, Step::Settle), first, 5, post), true);
+        source.add_record_if_settled(&record(step_id(first, Step::Settle), first, 5, post), true);
         assert_eq!(source.count, 1);
         // One transfer that was posted immediately, and one that was reserved and partially posted.
-        source.add_record(&record(TransferId::new(99), second, 2, post), true);
+        source.add_record_if_settled(&record(TransferId::new(99), second, 2, post), true);
         let (leg, reserved) = (step_id(first, Step::Leg), step_id(second, Step::Leg));
-        target.add_record(&record(reserved, TransferId::ZERO, 5, pending), false);
-        target.add_record(&record(step_id(second, Step::LegEnd), reserved, 2, post), false);
+        target.add_record_if_settled(&record(reserved, TransferId::ZERO, 5, pending), false);
+        target.add_record_if_settled(&record(step_id(second, Step::LegEnd), reserved, 2, post), false);
         assert_ne!(target.checksum(), source.checksum());
-        target.add_record(&record(leg, TransferId::ZERO, 5, TransferFlags::NONE), false);
+        target.add_record_if_settled(&record(leg, TransferId::ZERO, 5, TransferFlags::NONE), false);
         assert_eq!(target, source, "the order does not matter");
-        target.add_record(&record(leg, TransferId::ZERO, 5, TransferFlags::NONE), false);
+        target.add_record_if_settled(&record(leg, TransferId::ZERO, 5, TransferFlags::NONE), false);
         assert_ne!(target.checksum(), source.checksum(), "a duplicate changes the checksum");
     }
 }

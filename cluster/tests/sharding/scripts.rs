@@ -7,7 +7,7 @@
 use super::cluster_pair::{Request, SingleAndShardedClusters};
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::view::LoanView;
-use fen_book::microfinance::view::{SecurityView, TakingsView};
+use fen_book::microfinance::view::{LoanSecurityView, TakingsLoanView};
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
@@ -75,8 +75,8 @@ impl Subject for CommandRecorder<'_> {
         loan_query(query: fen_script::LoanQuery) -> fen_script::LoanQueryResult;
         spending_rules(account: AccountId) -> Option<AccountRestrictions>;
         receivable(id: u128) -> Option<ReceivableView>;
-        takings_loan(id: u128) -> Option<TakingsView>;
-        loan_security(id: u128) -> Option<SecurityView>;
+        takings_loan(id: u128) -> Option<TakingsLoanView>;
+        loan_security(id: u128) -> Option<LoanSecurityView>;
         report(report: fen_json::report::Report) -> fen_json::report::ReportResults;
         deposit(account: AccountId) -> Option<DepositView>;
         loan_discrepancies() -> Vec<String>;

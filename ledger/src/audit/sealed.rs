@@ -82,7 +82,7 @@ impl SealedAudit {
     /// Sums the records sealed before a position and verifies their files. For a long history this takes
     /// minutes, on low-priority threads. Returns whether enough may have been added in the meantime to
     /// justify another round.
-    pub fn sum_until(&mut self, position: &AuditPosition) -> bool {
+    pub fn sum_and_verify_until(&mut self, position: &AuditPosition) -> bool {
         self.accounts.extend(&position.new_accounts);
         let (first, journal) = (self.next, Arc::clone(&self.journal));
         let is_large = position.below.get().saturating_sub(first.get()) > REMAINING_RECORDS_MAX;
@@ -127,7 +127,7 @@ impl SealedAudit {
                 Err(error) => recount.record_error(error.to_string()),
             }
         }
-        recount.mark_lost(*next, below);
+        recount.mark_chunks_lost(*next, below);
         *next = below.max(*next);
     }
 

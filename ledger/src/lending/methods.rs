@@ -13,7 +13,7 @@ use fen_book::loan::view::LoanView;
 use fen_book::{AccountId, Amount, BusinessDate, Outcome, TransferId};
 use fen_terms::Day;
 
-const WRONG_REPLY: &str = "the reply type matches the command";
+const REPLY_TYPE_INVARIANT: &str = "the reply type matches the command";
 /// Selects the loan's own account.
 const OWN_ACCOUNT: AccountId = AccountId::ZERO;
 
@@ -22,14 +22,14 @@ const fn repay_action(account_id: AccountId, amount: Amount) -> LoanAction {
 }
 
 fn check_accepted(reply: &LoanReply) -> Result<Outcome<LoanStatus>, LendingError> {
-    let LoanReply::Orders(outcomes) = reply else { unreachable!("{WRONG_REPLY}") };
+    let LoanReply::Orders(outcomes) = reply else { unreachable!("{REPLY_TYPE_INVARIANT}") };
     let outcome = *outcomes.first().expect("each event has an outcome");
     let is_accepted = matches!(outcome.status, LoanStatus::Created | LoanStatus::Exists);
     if is_accepted { Ok(outcome) } else { Err(LendingError::Rejected(outcome.status)) }
 }
 
 fn check_registered(reply: &LoanReply, product: ProductNumber) -> Result<ProductNumber, LendingError> {
-    let LoanReply::Product(outcome) = reply else { unreachable!("{WRONG_REPLY}") };
+    let LoanReply::Product(outcome) = reply else { unreachable!("{REPLY_TYPE_INVARIANT}") };
     let is_accepted = matches!(outcome.status, ProductStatus::Created | ProductStatus::Exists);
     if is_accepted { Ok(product) } else { Err(LendingError::InvalidProduct(outcome.status)) }
 }
@@ -40,7 +40,7 @@ const fn day_end_step(through: Day) -> LoanCommand {
 
 /// Returns the business date once day-end is complete.
 fn date_after_day_end(reply: &LoanReply) -> Result<Option<Day>, LendingError> {
-    let LoanReply::DayEnd(step) = reply else { unreachable!("{WRONG_REPLY}") };
+    let LoanReply::DayEnd(step) = reply else { unreachable!("{REPLY_TYPE_INVARIANT}") };
     if !matches!(step.outcome.status, LoanStatus::Created | LoanStatus::DayAlreadyClosed) {
         return Err(LendingError::Rejected(step.outcome.status));
     }

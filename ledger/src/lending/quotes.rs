@@ -15,7 +15,7 @@ impl Ledger {
     /// Returns [`LendingError::Rejected`] if the loan does not exist, was not drawn or was written off, or if
     /// the date precedes the business date.
     pub fn quote_payoff(&self, loan: LoanNumber, on: Day) -> Result<PayoffQuote, LendingError> {
-        self.look(move |book| book.loans().quote(loan.0, Some(on), book.accounts()))?
+        self.look(move |book| book.loans().quote_payoff(loan.0, Some(on), book.accounts()))?
             .map_err(LendingError::Rejected)
     }
 

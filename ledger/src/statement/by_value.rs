@@ -46,14 +46,14 @@ impl BalanceDelta {
 }
 
 /// The lines of one page, each with the cumulative change of the period's entries up to it.
-struct ValuedPage {
+struct ValueDatePage {
     request: StatementQuery,
     /// The page size plus one; the extra line reveals whether there is a next page.
     capacity: usize,
     entries: VecDeque<(StatementLine, BalanceDelta)>,
 }
 
-impl ValuedPage {
+impl ValueDatePage {
     fn push(&mut self, line: StatementLine, change: BalanceDelta) {
         let number = line.number;
         match (self.request.direction, self.request.after) {
@@ -102,7 +102,7 @@ pub(super) fn page_by_value_date(
     };
     let limit = usize::try_from(request.limit.min(LINES_MAX)).unwrap_or(usize::MAX);
     let mut lines =
-        ValuedPage { request: *request, capacity: limit.saturating_add(1), entries: VecDeque::new() };
+        ValueDatePage { request: *request, capacity: limit.saturating_add(1), entries: VecDeque::new() };
     let (mut before, mut within) = (BalanceDelta::default(), BalanceDelta::default());
     let (mut scan_opening, mut running_balances, mut errors) = (None, None, Vec::new());
     let account = loop {

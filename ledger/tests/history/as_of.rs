@@ -75,7 +75,7 @@ fn past_day_balances_match_statements() {
     check(&world, &days);
     // After old segments are archived, every day still has the same balances.
     let old = world.ledger.start_of_day(BusinessDate::new(20_002)).unwrap();
-    assert!(world.ledger.archive_before(old, |_| {}).unwrap() > 3);
+    assert!(world.ledger.archive_sealed_segments_before(old, |_| {}).unwrap() > 3);
     check(&world, &days);
     let world = world.reopen();
     check(&world, &days);

@@ -5,7 +5,9 @@ use crate::run_dir::RunDir;
 use crate::target::ClusterTarget;
 use crate::teardown;
 use fen_api::{Client, ClientOptions};
-use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment, SHARED_CPU_TIMING, set_timing};
+use fen_cluster::local::{
+    LocalCluster, LocalClusterLayout, NodeIpAssignment, SHARED_CPU_TIMING, write_raft_timing_config,
+};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
@@ -32,13 +34,13 @@ impl ScaleCluster {
     /// Starts the nodes and waits until each leads its shard.
     pub(super) fn start(program: &Path, size: u16, data: Option<&Path>) -> LoadResult<Self> {
         let data_dir = RunDir::open(data.map(|data| data.join(format!("nodes-{size}"))).as_deref())?;
-        let port = LocalClusterLayout::free_port(size)
+        let port = LocalClusterLayout::reserve_base_port(size)
             .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
         let layout =
             LocalClusterLayout { nodes: size, port, is_plaintext: true, hosts: NodeIpAssignment::Loopback };
         let files = layout.ensure_config_files(data_dir.path())?;
-        set_timing(&files, &SHARED_CPU_TIMING)?;
-        let processes = LocalCluster::start_quietly(program, &files)?;
+        write_raft_timing_config(&files, &SHARED_CPU_TIMING)?;
+        let processes = LocalCluster::start_with_log_files(program, &files)?;
         let admin = ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_OPTIONS)?))?;
         teardown::lock_registry().processes = processes.process_ids();
         let mut cluster = Self { admin, leaders: Vec::new(), processes, size, data_dir };
@@ -46,7 +48,7 @@ impl ScaleCluster {
         cluster.admin.block_on(cluster.processes.bootstrap(shards))?;
         let is_spread =
             cluster.admin.block_on(cluster.processes.spread_replicas_and_leaders(shards, START_TIMEOUT))?;
-        let groups = cluster.admin.block_on(cluster.processes.led_groups())?;
+        let groups = cluster.admin.block_on(cluster.processes.group_statuses_from_leaders())?;
         let leads_own_shard =
             |shard| groups.get(&shard).is_some_and(|group| group.leader == u64::from(shard));
         if !is_spread || !(1..=shards).all(leads_own_shard) {
@@ -74,7 +76,7 @@ impl ScaleCluster {
 
     /// Returns the Raft term of each group that has a leader.
     pub(super) fn raft_terms(&self) -> LoadResult<BTreeMap<u32, u64>> {
-        let groups = self.admin.block_on(self.processes.led_groups())?;
+        let groups = self.admin.block_on(self.processes.group_statuses_from_leaders())?;
         Ok(groups.into_iter().map(|(group, status)| (group, status.term)).collect())
     }
 }

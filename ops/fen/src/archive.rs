@@ -108,7 +108,7 @@ fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit,
         .start_of_day(BusinessDate::new(arguments.before.number()))
         .map_err(|error| ledger_stopped(&error))?;
     let bar = crate::progress::items_bar("archive", 0);
-    let moved = ledger.archive_before(before, |_| bar.inc(1));
+    let moved = ledger.archive_sealed_segments_before(before, |_| bar.inc(1));
     bar.finish_and_clear();
     let moved = moved.map_err(Failure::rejected)?;
     let segments = plural(u64::from(moved), "segment", "segments");

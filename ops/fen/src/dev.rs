@@ -9,7 +9,7 @@ use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_cluster::local::{
     LocalCluster, LocalClusterLayout, LocalError, NodeIpAssignment, SHARED_CPU_TIMING,
-    enable_browser_consoles, set_timing,
+    enable_browser_consoles, write_raft_timing_config,
 };
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -67,7 +67,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             .map_err(local_cluster_failure)?;
     }
     if is_new && nodes > DEFAULT_TIMING_NODES_MAX {
-        set_timing(&files, &SHARED_CPU_TIMING).map_err(local_cluster_failure)?;
+        write_raft_timing_config(&files, &SHARED_CPU_TIMING).map_err(local_cluster_failure)?;
     }
     let mut cluster = LocalCluster::start(&program, &files).map_err(local_cluster_failure)?;
     block_on(until_stopped(async {

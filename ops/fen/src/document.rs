@@ -18,7 +18,7 @@ use fen_customers::{CustomerFile, DetailField};
 use fen_ledger::{Account, AccountFlags, AccountId, AccountSearch, Direction, Period, TransferId};
 use fen_paper::{
     CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts, Language,
-    SentStatements, StatementDays, is_address,
+    SentStatementDirectory, StatementDateRange, is_single_email_address,
 };
 use fen_terms::Day;
 use serde_json::json;
@@ -142,7 +142,7 @@ struct PeriodArguments {
 }
 
 impl PeriodArguments {
-    fn to_statement_days(&self) -> Result<StatementDays, Failure> {
+    fn to_statement_days(&self) -> Result<StatementDateRange, Failure> {
         let days = self.month.map_or((self.from, self.to), |(first, last)| (Some(first), Some(last)));
         if days.0.zip(days.1).is_some_and(|(first, last)| first > last) {
             return Err(Failure::usage(text!("cli-common-from-is-later-than-to")));
@@ -252,12 +252,13 @@ impl DocumentContext {
         &self,
         (document, account): (&CustomerDocument, AccountId),
         (format, bytes): (DocumentFormat, &[u8]),
-        (path, outbox): (&Path, &SentStatements),
+        (path, outbox): (&Path, &SentStatementDirectory),
     ) -> Result<bool, Failure> {
         let details =
             self.customers.lookup_details(fen_workflows::customer::customer_number(account.get()))?;
         let addresses = details.as_ref().map_or("", |details| details.get(DetailField::Email));
-        let Some(address) = addresses.split([',', ';', '\n']).map(str::trim).find(|text| is_address(text))
+        let Some(address) =
+            addresses.split([',', ';', '\n']).map(str::trim).find(|text| is_single_email_address(text))
         else {
             return Ok(false);
         };
@@ -279,7 +280,7 @@ pub(crate) fn write_reminders(
     std::fs::create_dir_all(folder)
         .map_err(|error| Failure::unreachable(format!("{}: {error}", folder.display())))?;
     // Registering the folder lets an erasure remove the letters that name the customer.
-    let outbox = SentStatements(folder.to_owned());
+    let outbox = SentStatementDirectory(folder.to_owned());
     outbox.register(&context.folder).map_err(outbox_failure(&outbox))?;
     for loan in loans {
         let document = match context.document_source().build_reminder(*loan) {
@@ -337,14 +338,14 @@ fn require_period_ended(context: &DocumentContext, last: Option<Day>) -> Result<
     }
 }
 
-fn outbox_failure(outbox: &SentStatements) -> impl Fn(std::io::Error) -> Failure {
+fn outbox_failure(outbox: &SentStatementDirectory) -> impl Fn(std::io::Error) -> Failure {
     move |error| Failure::unreachable(format!("{}: {error}", outbox.0.display()))
 }
 
 /// Writes a month's statements, emails them if requested, and prints the counts.
 fn write_statements(
     context: &DocumentContext,
-    days: StatementDays,
+    days: StatementDateRange,
     (folder, format, is_mailed): (&Path, DocumentFormat, bool),
     json: bool,
 ) -> Result<Exit, Failure> {
@@ -355,13 +356,13 @@ fn write_statements(
     let directory_to_create = if is_mailed { &sent_directory } else { folder };
     std::fs::create_dir_all(directory_to_create)
         .map_err(|error| Failure::unreachable(format!("{}: {error}", directory_to_create.display())))?;
-    let outbox = SentStatements(sent_directory.clone());
+    let outbox = SentStatementDirectory(sent_directory.clone());
     if is_mailed {
         // The files directory may be read-only. Erasures then reach the outbox with the next run.
         if let Err(error) = outbox.register(&context.folder) {
             eprintln!("fen: {}: {error}", context.folder.display());
         }
-        outbox.remove_erased(context.customers.as_ref()).map_err(outbox_failure(&outbox))?;
+        outbox.empty_erased_customer_files(context.customers.as_ref()).map_err(outbox_failure(&outbox))?;
     }
     let search = AccountSearch {
         flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
@@ -464,8 +465,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         DocumentCommand::Rate { account, loan, from, to } => {
             write_document(to, json, |source| match (loan, account) {
-                (Some(loan), _) => source.loan_rate(*loan, *from),
-                (None, account) => source.deposit_rate(AccountId::new(account.unwrap_or_default()), *from),
+                (Some(loan), _) => source.build_loan_rate_notice(*loan, *from),
+                (None, account) => {
+                    source.build_deposit_rate_notice(AccountId::new(account.unwrap_or_default()), *from)
+                }
             })
         }
     }

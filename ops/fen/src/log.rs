@@ -93,7 +93,7 @@ struct RecentLog;
 
 impl<S: tracing::Subscriber> Layer<S> for RecentLog {
     fn on_event(&self, event: &tracing::Event<'_>, _context: tracing_subscriber::layer::Context<'_, S>) {
-        fen_cluster::diagnostics::record_log(event);
+        fen_cluster::diagnostics::retain_redacted_log_event(event);
     }
 }
 

@@ -8,7 +8,7 @@ use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_customers::DetailField;
 use fen_screening::{
-    ListError, ListHit, MATCH_SCORE, PayeeMatch, PreparedName, SanctionsList, Screener, ScreeningOutcome,
+    ListError, ListHit, MATCH_SCORE_MIN, PayeeMatch, PreparedName, SanctionsList, Screener, ScreeningOutcome,
     match_score,
 };
 use fen_tabular::{TableConfig, TableError, TableReader, TextEncoding};
@@ -208,8 +208,7 @@ fn score_name_pairs(path: &Path, encoding: Option<TextEncoding>) -> Result<Exit,
     let (query, candidate) = (query?, candidate?);
     while let Some(row) = table.next_row().map_err(table_error)? {
         let score = match_score(&PreparedName::new(row.cell(query)), &PreparedName::new(row.cell(candidate)));
-        let line =
-            json!({"match": score >= MATCH_SCORE, "score": score, "payee": PayeeMatch::from_score(score)});
+        let line = json!({"match": score >= MATCH_SCORE_MIN, "score": score, "payee": PayeeMatch::from_score(score)});
         print_stdout(&(line.to_string() + "\n"))?;
     }
     Ok(Exit::Done)

@@ -183,8 +183,8 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
         _signal = terminated.recv() => false,
         _signal = interrupted.recv() => false,
         () = parent => false,
-        () = node.restart_requested() => true,
-        reason = node.fatal_error() => {
+        () = node.wait_for_restart_request() => true,
+        reason = node.wait_until_failed() => {
             let includes_remedy = !matches!(reason, FatalError::Log(_));
             let failure = Failure::unreachable(format!("the node is stopping: {reason}"));
             return Err(if includes_remedy {

@@ -172,7 +172,7 @@ impl Bank {
         let ca = CaDirectory::open(&self.nodes.directory().join("authority")).unwrap();
         let (principal, directory): (Principal, _) =
             (name.parse().unwrap(), self.nodes.directory().join(name));
-        ca.issue_principal(&principal, None, &directory, 1).unwrap();
+        ca.issue_principal_certificate(&principal, None, &directory, 1).unwrap();
         for (role, scope) in roles {
             let order = AccessCommand::Grant {
                 principal: principal.clone(),

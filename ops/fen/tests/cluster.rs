@@ -27,7 +27,7 @@ struct DevClusterProcess {
 
 impl DevClusterProcess {
     fn start(directory: &std::path::Path) -> Self {
-        let port = LocalClusterLayout::free_port(3).unwrap();
+        let port = LocalClusterLayout::reserve_base_port(3).unwrap();
         let mut process = crate::nodes::fen()
             .args(["dev", "--plaintext", "--port", &port.to_string(), "--data"])
             .arg(directory)

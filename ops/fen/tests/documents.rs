@@ -122,7 +122,7 @@ impl Drop for BackgroundCommand {
 fn run(page: &Page) -> Vec<String> {
     let directory = tempfile::tempdir().unwrap();
     std::os::unix::fs::symlink(root().join("ops"), directory.path().join("ops")).unwrap();
-    let port = LocalClusterLayout::free_port(3).unwrap();
+    let port = LocalClusterLayout::reserve_base_port(3).unwrap();
     let mut background = Vec::new();
     let mut problems = Vec::new();
     for Block { line, directive: mark, script, output } in page.blocks() {

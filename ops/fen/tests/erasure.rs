@@ -67,7 +67,7 @@ fn search_in_console(console: &str, link: &str, text: &str) -> String {
 #[test]
 fn erased_details_are_in_no_file() {
     let mut nodes = Nodes::new();
-    let console = format!("127.0.0.1:{}", LocalClusterLayout::free_port(1).unwrap());
+    let console = format!("127.0.0.1:{}", LocalClusterLayout::reserve_base_port(1).unwrap());
     let mut node = start(&mut nodes, &console);
     let endpoint = nodes.endpoints(&[1]).remove(0);
     let line = |name: &str, command: &str| format!("{command} --endpoint {endpoint} --certificates {name}");

@@ -344,7 +344,7 @@ async fn probed_cluster(size: u64) -> Nodes {
     let mut nodes = Nodes::new();
     for node in 1..=size {
         nodes.write_config(node, "c0ffee");
-        let port = LocalClusterLayout::free_port(1).unwrap();
+        let port = LocalClusterLayout::reserve_base_port(1).unwrap();
         edit_config(&nodes, node, |text| format!("watch_address = \"127.0.0.1:{port}\"\n{text}"));
         nodes.start(node);
     }
@@ -395,7 +395,7 @@ async fn a_removed_node_and_a_node_that_receives_no_entries_are_not_ready() {
 
     // Node 3 reaches its peers, but listens where they do not look for it.
     nodes.kill(3);
-    let (client, port) = (nodes.endpoints(&[3]).remove(0), LocalClusterLayout::free_port(1).unwrap());
+    let (client, port) = (nodes.endpoints(&[3]).remove(0), LocalClusterLayout::reserve_base_port(1).unwrap());
     edit_config(&nodes, 3, |text| {
         let peer = text.lines().find_map(|line| line.strip_prefix("peer_address = ")).unwrap();
         let moved = text.replace(peer, &format!("\"127.0.0.1:{port}\""));

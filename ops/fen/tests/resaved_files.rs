@@ -249,7 +249,8 @@ fn resaved_payment_files_pay_the_same() {
 fn resaved_rates_and_features_parse_identically() {
     let (clean, yuan) = (sample("gl/rates.csv"), Currency::from_code("CNY").unwrap());
     compare("rates.csv", &clean, Sheet::read(&clean).variants(), |bytes| {
-        ExchangeRates::parse(yuan, bytes).map_err(|errors| errors.join("\n"))
+        ExchangeRates::parse(yuan, bytes)
+            .map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
     });
     let directory = tempfile::tempdir().unwrap();
     let (file, model) = (directory.path().join("features.csv"), examples().join("decisions/berka/risk.txt"));

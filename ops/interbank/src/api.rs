@@ -51,7 +51,7 @@ pub(crate) struct InterbankApi {
 type FormFields = BTreeMap<String, String>;
 
 /// Decodes a query string or a form, without its empty fields.
-fn form_fields(encoded: &str) -> Result<FormFields, InterbankError> {
+fn parse_form_fields(encoded: &str) -> Result<FormFields, InterbankError> {
     let uri: Uri = format!("/?{encoded}").parse().map_err(|error| InterbankError::invalid("form", error))?;
     let Query(mut fields) =
         Query::<FormFields>::try_from_uri(&uri).map_err(|error| InterbankError::invalid("form", error))?;
@@ -60,9 +60,9 @@ fn form_fields(encoded: &str) -> Result<FormFields, InterbankError> {
 }
 
 /// Decodes a segment of a path.
-fn decode_segment(segment: &str) -> Result<String, InterbankError> {
+fn decode_path_segment(segment: &str) -> Result<String, InterbankError> {
     let field = format!("id={}", segment.replace('+', "%2B").replace('&', "%26"));
-    Ok(form_fields(&field)?.remove("id").unwrap_or_default())
+    Ok(parse_form_fields(&field)?.remove("id").unwrap_or_default())
 }
 
 async fn read_body(body: Body, bytes_max: usize) -> Result<Bytes, InterbankError> {
@@ -82,7 +82,7 @@ fn error_json(error: &InterbankError) -> Value {
     json!({"error": {"code": error.http_status_and_code().1, "message": error.to_string()}})
 }
 
-fn no_route() -> InterbankError {
+fn route_not_found_error() -> InterbankError {
     InterbankError::NotFound("there is no such route".to_owned())
 }
 
@@ -173,7 +173,7 @@ impl InterbankApi {
                 )
             };
             let missing = || InterbankError::NotFound(format!("the configuration has no table [{table}]"));
-            result.ok_or_else(missing)?.ok_or_else(no_route)
+            result.ok_or_else(missing)?.ok_or_else(route_not_found_error)
         });
         let (status, value) = task.await.map_err(|error| InterbankError::unavailable("request", error))??;
         Ok(json_response(status, &value))

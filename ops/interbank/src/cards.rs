@@ -39,7 +39,7 @@ use fen_connection::Connection;
 use fen_terms::Currency;
 use history::TransactionHistory;
 use message::{MessageRequest, format_amount};
-use registry::{BankAccounts, CardRegistry, CardState};
+use registry::{BankCardAccounts, CardRegistry, CardState};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -54,7 +54,7 @@ pub struct CardService {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct IssueRequest {
+struct IssueCardRequest {
     card: String,
     account: String,
     programme: Option<String>,
@@ -71,7 +71,7 @@ fn parse_body<T: serde::de::DeserializeOwned>(request: &ApiRequest<'_>) -> Resul
     })
 }
 
-fn describe_totals(state: &CardTransaction, currency: Currency) -> Value {
+fn transaction_totals_json(state: &CardTransaction, currency: Currency) -> Value {
     let amount = |amount| format_amount(amount, currency);
     json!({
         "closed": state.is_closed,
@@ -85,10 +85,10 @@ fn describe_totals(state: &CardTransaction, currency: Currency) -> Value {
     })
 }
 
-fn describe_step(step: &CardStep, currency: Currency) -> Value {
+fn card_step_json(step: &CardStep, currency: Currency) -> Value {
     let result = match step.decline {
         Some(_) => "declined",
-        None if step.message.kind.is_request() => "approved",
+        None if step.message.kind.is_declinable() => "approved",
         None => "accepted",
     };
     let amount = format_amount(step.message.amount, currency);
@@ -111,14 +111,16 @@ impl CardService {
     fn route_request(&self, request: &ApiRequest<'_>, route: &[&str]) -> Result<Value, ApiError> {
         let card = match (request.method, route) {
             ("POST", ["messages"]) => return self.execute(&parse_body(request)?),
-            ("GET", [card, "transactions", id]) => return self.show_transaction(CardToken::parse(card)?, id),
+            ("GET", [card, "transactions", id]) => {
+                return self.card_transaction_json(CardToken::parse(card)?, id);
+            }
             ("POST", []) => self.issue_card(&parse_body(request)?)?,
             ("GET", [card]) => self.registry.load(CardToken::parse(card)?)?,
             ("POST", [card, "block"]) => self.registry.set_blocked(CardToken::parse(card)?, true)?,
             ("POST", [card, "unblock"]) => self.registry.set_blocked(CardToken::parse(card)?, false)?,
             _ => return Err(ApiError::NotFound("no such route".to_owned())),
         };
-        let accounts = BankAccounts::for_currency(card.currency);
+        let accounts = BankCardAccounts::for_currency(card.currency);
         let programme = (card.programme != ProgrammeId::default())
             .then(|| self.config.programme_name(card.programme).unwrap_or("(not configured)"));
         Ok(json!({
@@ -131,7 +133,7 @@ impl CardService {
         }))
     }
 
-    fn issue_card(&self, request: &IssueRequest) -> Result<CardState, ApiError> {
+    fn issue_card(&self, request: &IssueCardRequest) -> Result<CardState, ApiError> {
         let token = CardToken::parse(&request.card)?;
         let account: AccountId = request
             .account
@@ -149,13 +151,13 @@ impl CardService {
         let message = request.validate(card.currency)?;
         let mut history = TransactionHistory::load(&*self.registry.ledger, card, request.transaction())?;
         let ((step, state), is_duplicate) = history.execute(message, &self.config)?;
-        let mut response = describe_step(&step, card.currency);
+        let mut response = card_step_json(&step, card.currency);
         response["duplicate"] = is_duplicate.into();
-        response["transaction"] = describe_totals(&state, card.currency);
+        response["transaction"] = transaction_totals_json(&state, card.currency);
         Ok(response)
     }
 
-    fn show_transaction(&self, token: CardToken, id: &str) -> Result<Value, ApiError> {
+    fn card_transaction_json(&self, token: CardToken, id: &str) -> Result<Value, ApiError> {
         let card = self.registry.load(token)?;
         let history = TransactionHistory::load(&*self.registry.ledger, card, id)?;
         if history.entries.is_empty() {
@@ -170,10 +172,10 @@ impl CardService {
                 (state.reserved, state.is_closed) = (0, true);
             }
         }
-        let mut response = describe_totals(&state, card.currency);
+        let mut response = transaction_totals_json(&state, card.currency);
         response["reference"] = history.reference.to_string().into();
         response["steps"] =
-            history.entries.iter().map(|(step, _)| describe_step(step, card.currency)).collect();
+            history.entries.iter().map(|(step, _)| card_step_json(step, card.currency)).collect();
         Ok(response)
     }
 }

@@ -21,7 +21,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The name to which the encrypted data key is bound.
-const KEY_NAME: &str = "fen-interbank data key";
+const DATA_KEY_NAME: &str = "fen-interbank data key";
 
 /// The data key of a state directory. See the module documentation.
 pub(crate) struct StateCipher {
@@ -40,8 +40,8 @@ fn invalid_data_error(cause: impl Into<Box<dyn std::error::Error + Send + Sync>>
     io::Error::new(io::ErrorKind::InvalidData, cause)
 }
 
-fn store_key(directory: &Path, secret: &[u8], keys: Option<&Keys>) -> io::Result<()> {
-    let content = keys.map_or_else(|| Ok(secret.to_vec()), |keys| keys.seal(KEY_NAME, secret));
+fn write_data_key_file(directory: &Path, secret: &[u8], keys: Option<&Keys>) -> io::Result<()> {
+    let content = keys.map_or_else(|| Ok(secret.to_vec()), |keys| keys.seal(DATA_KEY_NAME, secret));
     let temporary = directory.join("key.part");
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
     file.write_all(&content.map_err(io::Error::other)?)?;
@@ -59,7 +59,7 @@ impl StateCipher {
             }
             (Ok(stored), Some(keys)) if is_sealed(&stored) => {
                 let is_current = keys.is_newest(&stored);
-                (keys.open(KEY_NAME, stored).map_err(invalid_data_error)?, is_current)
+                (keys.open(DATA_KEY_NAME, stored).map_err(invalid_data_error)?, is_current)
             }
             (Ok(stored), _) => (stored, keys.is_none()),
             (Err(error), _) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -71,7 +71,7 @@ impl StateCipher {
         let key = UnboundKey::new(&AES_256_GCM, &secret)
             .map_err(|_| invalid_data_error("the file `key` is corrupt"))?;
         if !is_current {
-            store_key(directory, &secret, keys)?;
+            write_data_key_file(directory, &secret, keys)?;
         }
         let first_nonce = u128::from_le_bytes(random_bytes()?);
         Ok(Self { key: LessSafeKey::new(key), first_nonce, nonces_used: AtomicU64::new(0) })

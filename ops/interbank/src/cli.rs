@@ -43,7 +43,7 @@ struct FenInterbank {
 }
 
 /// The method, path and body of a request.
-type ServiceCall = (&'static str, String, Vec<u8>);
+type HttpRequestParts = (&'static str, String, Vec<u8>);
 
 /// Runs the program with the process's arguments.
 pub fn main() -> ExitCode {
@@ -135,7 +135,7 @@ fn order_json(order: &InterbankOrder) -> Value {
     })
 }
 
-fn build_service_call(task: &InterbankTask) -> Result<ServiceCall, InterbankError> {
+fn build_service_call(task: &InterbankTask) -> Result<HttpRequestParts, InterbankError> {
     use InterbankTask as T;
     let get = |path: &str| ("GET", format!("/v1/{path}"), Vec::new());
     let operation = |payment: &str, name: &str, body: Value| {
@@ -184,7 +184,7 @@ fn build_service_call(task: &InterbankTask) -> Result<ServiceCall, InterbankErro
 async fn send(
     config: &InterbankConfig,
     token_file: Option<&Path>,
-    call: ServiceCall,
+    call: HttpRequestParts,
 ) -> Result<Bytes, InterbankError> {
     let token = match token_file {
         Some(file) => {
@@ -218,5 +218,5 @@ async fn send(
     let value: Value = serde_json::from_slice(&body).unwrap_or_default();
     let message =
         value["error"]["message"].as_str().map_or_else(|| format!("HTTP status {status}"), str::to_owned);
-    Err(InterbankError::from_status(status, message))
+    Err(InterbankError::from_http_status(status, message))
 }

@@ -212,7 +212,7 @@ impl InterbankConfig {
         let currency = Currency::from_code(&profile.currency)
             .ok_or_else(|| InterbankError::invalid("scheme", "the currency is not in ISO 4217"))?;
         for (key, id) in [("bank", &self.bank), ("clearing_house", &self.clearing_house)] {
-            if !profile.is_agent(id) {
+            if !profile.is_valid_bank_id(id) {
                 return Err(InterbankError::invalid(key, "not a BIC or routing number of this scheme"));
             }
         }
@@ -255,7 +255,7 @@ impl InterbankConfig {
 }
 
 /// Returns a bank's id in the form used for comparison: a BIC without the default branch code.
-pub(crate) fn bank_key(id: &str) -> &str {
+pub(crate) fn normalize_bank_id(id: &str) -> &str {
     id.strip_suffix("XXX").filter(|_| id.len() == 11).unwrap_or(id)
 }
 
@@ -275,7 +275,7 @@ impl PaymentRules {
     }
 
     pub(crate) fn is_own_bank(&self, id: &str) -> bool {
-        bank_key(id) == bank_key(&self.bank)
+        normalize_bank_id(id) == normalize_bank_id(&self.bank)
     }
 
     /// Formats a signed amount of the scheme's currency as a plain decimal.

@@ -44,12 +44,13 @@ use std::sync::{Arc, Mutex};
 use tokio::sync::{OwnedMutexGuard, RwLock, Semaphore, mpsc};
 
 /// The maximum number of messages, and of timers, that are processed at once.
-const TASKS_MAX: usize = 8_192;
+const CONCURRENT_TASKS_MAX: usize = 8_192;
 /// The number of transactions of one message or request that are processed at once.
 const CONCURRENT_ITEMS_MAX: usize = 1_024;
 
 /// A unit of work. Boxing keeps the futures, and the time to compile them, small.
-pub(crate) type EngineWork<'a, T = ()> = Pin<Box<dyn Future<Output = Result<T, InterbankError>> + Send + 'a>>;
+pub(crate) type EngineFuture<'a, T = ()> =
+    Pin<Box<dyn Future<Output = Result<T, InterbankError>> + Send + 'a>>;
 
 /// A message for the clearing house.
 #[derive(Clone, Debug)]
@@ -125,7 +126,9 @@ impl<'a> PaymentLock<'a> {
 }
 
 /// Runs the work concurrently, and returns the results in order.
-pub(crate) async fn run_concurrently<T>(mut work: Vec<EngineWork<'_, T>>) -> Vec<Result<T, InterbankError>> {
+pub(crate) async fn run_concurrently<T>(
+    mut work: Vec<EngineFuture<'_, T>>,
+) -> Vec<Result<T, InterbankError>> {
     let mut results = Vec::with_capacity(work.len());
     while !work.is_empty() {
         let chunk: Vec<_> = work.drain(..work.len().min(CONCURRENT_ITEMS_MAX)).collect();
@@ -159,13 +162,16 @@ impl PaymentEngine {
             tracker: Mutex::default(),
             locks: Mutex::default(),
             postings: RwLock::default(),
-            message_permits: Arc::new(Semaphore::new(TASKS_MAX)),
+            message_permits: Arc::new(Semaphore::new(CONCURRENT_TASKS_MAX)),
             outbox,
             transport_error: Mutex::default(),
             counters: EngineCounters::default(),
         });
-        for id in
-            engine.store.all_keys(StoreTable::Watched)?.iter().filter_map(|key| PaymentId::from_key(key))
+        for id in engine
+            .store
+            .all_keys(StoreTable::Watched)?
+            .iter()
+            .filter_map(|key| PaymentId::from_store_key(key))
         {
             let payment = engine.require_payment(id)?;
             if payment.state.phase == PaymentPhase::Reserving {
@@ -175,16 +181,16 @@ impl PaymentEngine {
         }
         // An outage must not end the service. Without a reading, each order reads the position itself.
         let _unavailable = engine.position.read(&engine.ledger).await;
-        for message in engine.stored_messages(StoreTable::Outbox)? {
+        for message in engine.load_queued_messages(StoreTable::Outbox)? {
             engine.enqueue_message(message);
         }
-        for OutboundMessage { hash, bytes } in engine.stored_messages(StoreTable::Inbox)? {
-            engine.spawn_processing(hash, bytes, None);
+        for OutboundMessage { hash, bytes } in engine.load_queued_messages(StoreTable::Inbox)? {
+            engine.spawn_inbound_processing(hash, bytes, None);
         }
         Ok((engine, messages))
     }
 
-    fn stored_messages(&self, queue: StoreTable) -> Result<Vec<OutboundMessage>, InterbankError> {
+    fn load_queued_messages(&self, queue: StoreTable) -> Result<Vec<OutboundMessage>, InterbankError> {
         let read = |key: Vec<u8>| {
             let hash = String::from_utf8_lossy(&key).into_owned();
             Ok(OutboundMessage { bytes: self.load_message(&hash)?.into(), hash })
@@ -216,7 +222,7 @@ impl PaymentEngine {
     }
 
     /// Locks a payment and completes its action, so that it can take an event.
-    fn open(&self, id: PaymentId) -> EngineWork<'_, PaymentEdit<'_>> {
+    fn open(&self, id: PaymentId) -> EngineFuture<'_, PaymentEdit<'_>> {
         Box::pin(async move {
             let mut edit = self.lock_payment(id).await.into_edit(self.require_payment(id)?);
             self.run(&mut edit).await?;
@@ -230,14 +236,14 @@ impl PaymentEngine {
         let Some(state) = next_state(before, event) else { return false };
         let payment = &mut edit.payment;
         (payment.state, payment.changed_ms) = (state, now_ms());
-        if state.has_moved() && !before.has_moved() {
+        if state.is_posted_to_settlement() && !before.is_posted_to_settlement() {
             edit.staged.writes.push(StoreTable::Unreconciled.put_write(&payment.id.to_bytes(), Vec::new()));
         }
         let Some(message) = state.message_to_send() else { return true };
         payment.sent_ms = payment.changed_ms;
         if message != PhaseMessage::Payment {
             self.stage_status_response(edit);
-        } else if let Err(error) = self.send_payment(edit) {
+        } else if let Err(error) = self.stage_payment_message(edit) {
             edit.payment.state = before;
             edit.payment.reason = Some(PaymentReason::new(reason::INVALID_FORMAT, error.to_string()));
             return self.apply(edit, PaymentEvent::Refused);
@@ -246,7 +252,7 @@ impl PaymentEngine {
     }
 
     /// Stores the payment, and then performs its actions.
-    fn commit<'a>(&'a self, edit: &'a mut PaymentEdit<'_>) -> EngineWork<'a> {
+    fn commit<'a>(&'a self, edit: &'a mut PaymentEdit<'_>) -> EngineFuture<'a> {
         Box::pin(async move {
             self.save(edit).await?;
             self.run(edit).await
@@ -256,7 +262,7 @@ impl PaymentEngine {
     async fn save(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
         let (payment, mut staged) = (&edit.payment, std::mem::take(&mut edit.staged));
         staged.writes.push(encode(payment)?);
-        match (lock_ignoring_poison(&self.tracker).contains(payment.id), WorkList::any_contains(payment)) {
+        match (lock_ignoring_poison(&self.tracker).contains(payment.id), WorkList::is_on_any_list(payment)) {
             (false, true) => {
                 staged.writes.push(StoreTable::Watched.put_write(&payment.id.to_bytes(), Vec::new()));
             }
@@ -269,7 +275,7 @@ impl PaymentEngine {
     }
 
     fn update_payment_tracker(&self, payment: &PaymentRecord) {
-        let due_ms = self.next_timer(payment);
+        let due_ms = self.next_deadline_ms(payment);
         let mut tracker = lock_ignoring_poison(&self.tracker);
         tracker.update(payment, due_ms);
         if let Some(original) = payment.follow_up.original.filter(|_| payment.state.is_final()) {
@@ -302,7 +308,7 @@ impl PaymentEngine {
     }
 
     /// Records that a delivery failed and will be retried.
-    pub(crate) fn delivery_failed(&self, error: &str) {
+    pub(crate) fn record_delivery_failure(&self, error: &str) {
         if lock_ignoring_poison(&self.transport_error).replace(error.to_owned()).is_none() {
             tracing::warn!(error, "cannot deliver to the clearing house; retrying");
         }
@@ -328,7 +334,7 @@ impl PaymentEngine {
     }
 
     /// Performs the payment's actions until it waits or ends. After an error, a timer retries.
-    fn run<'a>(&'a self, edit: &'a mut PaymentEdit<'_>) -> EngineWork<'a> {
+    fn run<'a>(&'a self, edit: &'a mut PaymentEdit<'_>) -> EngineFuture<'a> {
         Box::pin(async move {
             while let Some(action) = edit.payment.state.pending_action() {
                 if let Err(error) = self.perform_action(edit, action).await {
@@ -360,7 +366,7 @@ impl PaymentEngine {
             if posting == PaymentPosting::Reserve {
                 self.position.finish(payment.id, event != PaymentEvent::Refused);
             }
-            compose::note_posting(payment, posting, (event, reason));
+            compose::record_posting_result(payment, posting, (event, reason));
             self.apply(edit, event);
         }
         // Screening changes nothing outside, so it shares a commit with the step before it.

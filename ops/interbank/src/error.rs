@@ -52,7 +52,7 @@ impl InterbankError {
     }
 
     /// Rebuilds an error from an HTTP response.
-    pub(crate) const fn from_status(status: u16, message: String) -> Self {
+    pub(crate) const fn from_http_status(status: u16, message: String) -> Self {
         match status {
             401 => Self::Unauthenticated(message),
             403 => Self::Forbidden(message),

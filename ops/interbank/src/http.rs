@@ -26,7 +26,7 @@ use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-const ACCEPT_DELAY: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 const RESPONSE_BYTES_MAX: usize = 1 << 30;
 
 /// A certificate chain and its private key.
@@ -49,7 +49,7 @@ fn load_certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, Interb
     chain.map_err(|error| InterbankError::invalid(file.display(), error))
 }
 
-fn private_key(file: &Path) -> Result<PrivateKeyDer<'static>, InterbankError> {
+fn load_private_key(file: &Path) -> Result<PrivateKeyDer<'static>, InterbankError> {
     PrivateKeyDer::from_pem_file(file).map_err(|error| InterbankError::invalid(file.display(), error))
 }
 
@@ -78,7 +78,7 @@ pub(crate) fn build_tls_acceptor(
         .map_err(tls_error)?;
     let config = builder
         .with_client_cert_verifier(verifier)
-        .with_single_cert(load_certificates(identity.certificate)?, private_key(identity.key)?);
+        .with_single_cert(load_certificates(identity.certificate)?, load_private_key(identity.key)?);
     Ok(Arc::new(config.map_err(tls_error)?).into())
 }
 
@@ -94,7 +94,7 @@ pub(crate) async fn serve(
         loop {
             let Ok((stream, peer)) = listener.accept().await else {
                 // For example, too many open files.
-                tokio::time::sleep(ACCEPT_DELAY).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                 continue;
             };
             let _best_effort = stream.set_nodelay(true);
@@ -136,7 +136,7 @@ impl HttpClient {
         let builder = builder.with_root_certificates(load_root_certificates(ca)?);
         let tls = match identity {
             Some(TlsIdentity { certificate, key }) => builder
-                .with_client_auth_cert(load_certificates(certificate)?, private_key(key)?)
+                .with_client_auth_cert(load_certificates(certificate)?, load_private_key(key)?)
                 .map_err(tls_error)?,
             None => builder.with_no_client_auth(),
         };

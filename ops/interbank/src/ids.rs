@@ -70,7 +70,7 @@ impl PaymentId {
     }
 
     /// Returns the id of an incoming return.
-    pub(crate) fn of_incoming_return(clearing_house: &str, original: &str, return_id: &str) -> Self {
+    pub(crate) fn for_incoming_return(clearing_house: &str, original: &str, return_id: &str) -> Self {
         Self(derive_uuid(&["fen-interbank returned", clearing_house, original, return_id].map(str::as_bytes)))
     }
 
@@ -102,7 +102,7 @@ impl PaymentId {
     }
 
     /// Reads the id at the end of a key of the store.
-    pub(crate) fn from_key(key: &[u8]) -> Option<Self> {
+    pub(crate) fn from_store_key(key: &[u8]) -> Option<Self> {
         key.last_chunk().map(|bytes| Self(u128::from_be_bytes(*bytes)))
     }
 

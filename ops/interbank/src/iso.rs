@@ -30,20 +30,20 @@ mod writer;
 
 pub use error::{ReadError, ReadErrorKind, WriteError};
 pub use message::{
-    CreditTransfer, IsoKind, IsoMessage, IsoMessageBody, MessageRejection, OriginalReference, PaymentReturn,
-    RecallOutcome, RecallRequest, RecallResolution, SettlementEntry, SettlementStatement, StatementBalance,
-    StatusCode, StatusRequest, TransactionStatus,
+    CreditTransfer, IsoMessage, IsoMessageBody, IsoMessageKind, MessageRejection, OriginalReference,
+    PaymentReturn, RecallOutcome, RecallRequest, RecallResolution, SettlementEntry, SettlementStatement,
+    StatementBalance, StatusCode, StatusRequest, TransactionStatus,
 };
-pub(crate) use read::read_versions;
+pub(crate) use read::read_supported_message;
 pub use read::{IsoLimits, read};
 pub use reason::Reason;
 pub use values::{AccountNumber, Agent, CurrencyAmount, Party, currency_decimals};
-pub(crate) use values::{is_bic, is_iban, is_text, is_uetr};
+pub(crate) use values::{is_bic, is_iban, is_uetr, is_valid_xml_text};
 pub use write::{WireFormat, write};
 
 // Short names, for use as `iso::Transfer`.
 pub use {
-    AccountNumber as Account, CreditTransfer as Transfer, CurrencyAmount as Money, IsoKind as Kind,
-    IsoLimits as Limits, IsoMessage as Message, MessageRejection as Rejection, SettlementEntry as Entry,
+    AccountNumber as Account, CreditTransfer as Transfer, CurrencyAmount as Money, IsoLimits as Limits,
+    IsoMessage as Message, IsoMessageKind as Kind, MessageRejection as Rejection, SettlementEntry as Entry,
     SettlementStatement as Statement, TransactionStatus as Status,
 };

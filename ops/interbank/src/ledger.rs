@@ -17,8 +17,8 @@ use serde_json::{Value, json};
 
 /// Transfer codes, in the order of `PaymentKind`, and for moves between a customer and the bank's accounts.
 const FIRST_PAYMENT_CODE: u16 = 9_730;
-const IN_DOUBT_CODE: u16 = 9_734;
-const ASSIGNMENT_CODE: u16 = 9_735;
+const IN_DOUBT_TRANSFER_CODE: u16 = 9_734;
+const ASSIGNMENT_TRANSFER_CODE: u16 = 9_735;
 /// The code of the settlement account, if the program opens it. The other two accounts follow.
 const FIRST_ACCOUNT_CODE: u16 = 9_730;
 
@@ -127,9 +127,9 @@ impl SchemeLedger {
             P::PostCover => ((in_doubt, settlement), F::POST_PENDING_TRANSFER, Some(P::Cover), code),
             P::VoidCover => ((in_doubt, settlement), F::VOID_PENDING_TRANSFER, Some(P::Cover), code),
             P::Book => ((in_doubt, settlement), F::NONE, None, code),
-            P::Collect(_) => ((customer, in_doubt), F::NONE, None, IN_DOUBT_CODE),
+            P::Collect(_) => ((customer, in_doubt), F::NONE, None, IN_DOUBT_TRANSFER_CODE),
             P::Suspend => ((settlement, suspense), F::NONE, None, code),
-            P::Assign(_) | P::Repay => ((suspense, customer), F::NONE, None, ASSIGNMENT_CODE),
+            P::Assign(_) | P::Repay => ((suspense, customer), F::NONE, None, ASSIGNMENT_TRANSFER_CODE),
         };
         Transfer {
             id: payment.transfer_id(posting),
@@ -169,7 +169,7 @@ impl SchemeLedger {
             // An order with other details must not adopt the reservation of an earlier one.
             (P::Reserve, _) if exists && (status == S::Exists || !payment.kind.is_outgoing()) => {
                 let open = if status == S::Exists { PaymentEvent::Done } else { PaymentEvent::Refused };
-                self.end_of_reservation(payment).await?.unwrap_or(open)
+                self.find_reservation_outcome(payment).await?.unwrap_or(open)
             }
             (_, S::Created)
             | (P::Post | P::PostCover, S::PendingTransferAlreadyPosted)
@@ -192,13 +192,14 @@ impl SchemeLedger {
         } else {
             S::DebitAccountAlreadyClosed
         };
-        let code = if status == own_account_closed { reason::NOT_SPECIFIED } else { reason_code(status) };
+        let code =
+            if status == own_account_closed { reason::REASON_NOT_SPECIFIED } else { reason_code(status) };
         let reason = PaymentReason::new(code, format!("the ledger returned {status}"));
         Ok((event, Some(reason).filter(|_| event != PaymentEvent::Done)))
     }
 
     /// Finds out whether a reservation that already exists has been posted or voided.
-    async fn end_of_reservation(
+    async fn find_reservation_outcome(
         &self,
         payment: &PaymentRecord,
     ) -> Result<Option<PaymentEvent>, InterbankError> {
@@ -220,7 +221,7 @@ impl SchemeLedger {
             Some("created" | "exists") => Ok((PaymentEvent::Done, None)),
             Some(status) => {
                 let text = format!("the loan returned {status}; the money stays in the borrower's account");
-                Ok((PaymentEvent::Refused, Some(PaymentReason::new(reason::NOT_SPECIFIED, text))))
+                Ok((PaymentEvent::Refused, Some(PaymentReason::new(reason::REASON_NOT_SPECIFIED, text))))
             }
             None => Err(InterbankError::unavailable("ledger", response)),
         }
@@ -253,12 +254,12 @@ fn reason_code(status: CreateTransferStatus) -> &'static str {
             reason::CURRENCY_NOT_ALLOWED,
         ),
         (&[S::PayeeNotAllowed, S::OutsideDatesOfRule], reason::TRANSACTION_FORBIDDEN),
-        (&[S::IdAlreadyFailed], reason::NOT_SPECIFIED),
+        (&[S::IdAlreadyFailed], reason::REASON_NOT_SPECIFIED),
     ];
     match table.into_iter().find(|(statuses, _)| statuses.contains(&status)) {
         Some((_, code)) => code,
         None if status.tells_of_the_id() => reason::DUPLICATE_TRANSACTION,
         None if S::OF_RULES.contains(&status) || status == S::ExceedsDebits => reason::AMOUNT_NOT_ALLOWED,
-        None => reason::NOT_SPECIFIED,
+        None => reason::REASON_NOT_SPECIFIED,
     }
 }

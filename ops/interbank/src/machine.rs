@@ -266,7 +266,7 @@ impl PaymentState {
     }
 
     /// Returns whether the payment is posted on the settlement account.
-    pub const fn has_moved(self) -> bool {
+    pub const fn is_posted_to_settlement(self) -> bool {
         use PaymentPhase as P;
         matches!(
             self.phase,
@@ -285,7 +285,7 @@ impl PaymentState {
         self.is_rejected() || matches!(self.phase, P::Settled | P::Credited | P::Suspense)
     }
 
-    const fn after_credit(self) -> PaymentPhase {
+    const fn phase_after_credit(self) -> PaymentPhase {
         match self.target {
             CreditTarget::Account => PaymentPhase::Credited,
             CreditTarget::Loan => PaymentPhase::Repaying,
@@ -297,10 +297,10 @@ impl PaymentState {
 /// Returns the next state, or `None` if the event changes nothing. If the result of an action changes nothing,
 /// the action is repeated.
 pub fn next_state(state: PaymentState, event: PaymentEvent) -> Option<PaymentState> {
-    step_outgoing(state, event).or_else(|| step_incoming(state, event))
+    next_outgoing_state(state, event).or_else(|| next_incoming_state(state, event))
 }
 
-fn step_outgoing(state: PaymentState, event: PaymentEvent) -> Option<PaymentState> {
+fn next_outgoing_state(state: PaymentState, event: PaymentEvent) -> Option<PaymentState> {
     use {PaymentEvent as E, PaymentPhase as P};
     let known = PaymentState { is_known: true, ..state };
     Some(match (state.phase, event) {
@@ -334,7 +334,7 @@ fn step_outgoing(state: PaymentState, event: PaymentEvent) -> Option<PaymentStat
     })
 }
 
-fn step_incoming(state: PaymentState, event: PaymentEvent) -> Option<PaymentState> {
+fn next_incoming_state(state: PaymentState, event: PaymentEvent) -> Option<PaymentState> {
     use {PaymentEvent as E, PaymentPhase as P};
     Some(match (state.phase, event) {
         (P::Announcing, E::Done) if state.is_presettled => state.with_phase(P::Crediting),
@@ -344,7 +344,7 @@ fn step_incoming(state: PaymentState, event: PaymentEvent) -> Option<PaymentStat
         (P::Announcing, E::Done) => state.with_phase(P::Accepted),
         (P::Announcing, E::Refused | E::AlreadyVoided) => state.with_phase(P::Declined),
         (P::Announcing | P::Diverting, E::AlreadyPosted) | (P::Crediting | P::Assigning, E::Done) => {
-            state.with_phase(state.after_credit())
+            state.with_phase(state.phase_after_credit())
         }
         (P::Accepted, E::Timeout) => state.with_phase(P::Unconfirmed),
         (P::Accepted | P::Unconfirmed, E::Settled) => state.with_phase(P::Crediting),

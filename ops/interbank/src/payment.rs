@@ -260,7 +260,7 @@ impl PaymentRecord {
     }
 
     /// Adds a line about a message to the history.
-    pub(crate) fn note_message(&mut self, text: impl Into<String>, hash: &str) {
+    pub(crate) fn add_message_to_history(&mut self, text: impl Into<String>, hash: &str) {
         self.add_history_line(text).message = Some(hash.to_owned());
     }
 
@@ -286,7 +286,7 @@ impl PaymentRecord {
         self.references.settlement_date.as_deref()?.parse().ok()
     }
 
-    pub(crate) fn open_recall(&self) -> Option<&PaymentRecall> {
+    pub(crate) fn unresolved_recall(&self) -> Option<&PaymentRecall> {
         self.follow_up.recall.as_ref().filter(|recall| recall.status == RecallStatus::Open)
     }
 

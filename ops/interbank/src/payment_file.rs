@@ -40,7 +40,7 @@ pub(crate) fn read(bytes: &[u8], today: Date) -> Result<OrderFile, InterbankErro
     }
     let id = ids::sha256_hex(format!("{}\0{}", file.head.initiator, file.head.message_id).as_bytes())[..32]
         .to_owned();
-    let (mut orders, last_day) = read_items(bytes).map_err(|error| file_error(&error))?;
+    let (mut orders, last_day) = parse_orders_and_latest_date(bytes).map_err(|error| file_error(&error))?;
     if last_day > today.to_string() {
         return Err(InterbankError::invalid(
             "file",
@@ -54,7 +54,7 @@ pub(crate) fn read(bytes: &[u8], today: Date) -> Result<OrderFile, InterbankErro
 }
 
 /// Returns the items, and the latest requested execution date.
-fn read_items(bytes: &[u8]) -> Result<(Vec<OrderRequest>, String), FileError> {
+fn parse_orders_and_latest_date(bytes: &[u8]) -> Result<(Vec<OrderRequest>, String), FileError> {
     let mut xml = XmlReader::new(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes));
     let (mut path, mut orders, mut last_day) = (String::new(), Vec::new(), String::new());
     let (mut debtor, mut order) = (PaymentParty::default(), OrderRequest::default());
@@ -90,9 +90,9 @@ fn read_items(bytes: &[u8]) -> Result<(Vec<OrderRequest>, String), FileError> {
             }
             _ => {
                 if let Some(field) = field.strip_prefix("/CdtTrfTxInf/Cdtr") {
-                    read_party(&mut order.creditor, field, text);
+                    set_party_field(&mut order.creditor, field, text);
                 } else if let Some(field) = field.strip_prefix("/Dbtr") {
-                    read_party(&mut debtor, field, text);
+                    set_party_field(&mut debtor, field, text);
                 }
             }
         }
@@ -101,7 +101,7 @@ fn read_items(bytes: &[u8]) -> Result<(Vec<OrderRequest>, String), FileError> {
 }
 
 /// Reads an element whose path continues `Dbtr` or `Cdtr`.
-fn read_party(party: &mut PaymentParty, field: &str, text: &str) {
+fn set_party_field(party: &mut PaymentParty, field: &str, text: &str) {
     match field {
         "/Nm" => text.clone_into(&mut party.name),
         "Acct/Id/IBAN" | "Acct/Id/Othr/Id" => text.clone_into(&mut party.account),

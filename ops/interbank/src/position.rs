@@ -39,7 +39,7 @@ impl AdmissionState {
         }
     }
 
-    fn try_add(&mut self, id: PaymentId, amount: i128, limit: i128) -> bool {
+    fn try_add_within_limit(&mut self, id: PaymentId, amount: i128, limit: i128) -> bool {
         let Some((_, position)) = self.reading else { return false };
         let unread = self.in_flight_sum + self.reserved_sum - self.reserved_sum_read;
         let fits = (position.posted - position.reserved - unread).saturating_add(limit) >= amount;
@@ -60,7 +60,7 @@ impl PositionLimit {
         limit: u128,
     ) -> Result<bool, InterbankError> {
         let try_add = || {
-            lock_ignoring_poison(&self.admissions).try_add(
+            lock_ignoring_poison(&self.admissions).try_add_within_limit(
                 id,
                 saturating_to_i128(amount),
                 saturating_to_i128(limit),

@@ -15,10 +15,10 @@ use fen_connection::{Connection, ConnectionError};
 use sha2::{Digest as _, Sha256};
 
 /// The number of positions after a record in which the next one must be.
-const GAP_MAX: u64 = 8;
+const POSITION_GAP_MAX: u64 = 8;
 /// The number of positions in the first lookup. It suffices for most logs.
-const WINDOW_MIN: u64 = 2 * GAP_MAX;
-const WINDOW_MAX: u64 = 4_096;
+const LOOKUP_WINDOW_MIN: u64 = 2 * POSITION_GAP_MAX;
+const LOOKUP_WINDOW_MAX: u64 = 4_096;
 
 /// Returns 128 bits of the SHA-256 hash of a list of fields. Stored ids depend on it, so it must never change.
 pub(crate) fn hash_fields(fields: &[&[u8]]) -> u128 {
@@ -104,12 +104,15 @@ impl RecordLog {
     }
 
     /// Like [`Self::read`], for a log between two accounts of which every shard holds a part. It needs only one shard.
-    pub(crate) fn read_local(&mut self, ledger: &dyn RecordLedger) -> Result<Vec<Transfer>, ConnectionError> {
+    pub(crate) fn read_from_single_shard(
+        &mut self,
+        ledger: &dyn RecordLedger,
+    ) -> Result<Vec<Transfer>, ConnectionError> {
         self.read_with_lookup(&|ids| ledger.records(ids))
     }
 
     fn read_with_lookup(&mut self, look_up: RecordLookup<'_>) -> Result<Vec<Transfer>, ConnectionError> {
-        let (mut records, mut window) = (Vec::new(), WINDOW_MIN);
+        let (mut records, mut window) = (Vec::new(), LOOKUP_WINDOW_MIN);
         loop {
             let positions = self.next..self.next + window;
             let found = look_up(positions.clone().map(|position| self.id(position)).collect())?;
@@ -119,10 +122,10 @@ impl RecordLog {
                     self.next = position + 1;
                 }
             }
-            if self.next + GAP_MAX <= positions.end {
+            if self.next + POSITION_GAP_MAX <= positions.end {
                 return Ok(records);
             }
-            window = WINDOW_MAX.min(4 * window);
+            window = LOOKUP_WINDOW_MAX.min(4 * window);
         }
     }
 
@@ -143,7 +146,7 @@ impl RecordLog {
                 record.debit_account_id, record.credit_account_id
             ))
         };
-        for position in self.next..self.next + GAP_MAX {
+        for position in self.next..self.next + POSITION_GAP_MAX {
             chain[0].id = self.id(position);
             let outcomes = ledger.create_transfers(&chain)?;
             let cause =
@@ -163,7 +166,7 @@ impl RecordLog {
                         return Err(rejected(&"one of them is closed or missing"));
                     }
                 }
-                Some((0, status, _)) if is_taken(status) => return Ok(AppendOutcome::Conflict),
+                Some((0, status, _)) if is_duplicate_id_status(status) => return Ok(AppendOutcome::Conflict),
                 Some((0, status, _)) => return Err(rejected(&status)),
                 Some((_, status, _)) => return Ok(AppendOutcome::Rejected(status)),
                 None => {
@@ -176,7 +179,7 @@ impl RecordLog {
 }
 
 /// Returns whether a status reports that a transfer with the same id exists.
-fn is_taken(status: Status) -> bool {
+fn is_duplicate_id_status(status: Status) -> bool {
     matches!(
         status,
         Status::Exists

@@ -43,7 +43,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const DAY_SECONDS: i64 = 24 * 3_600;
 /// The time before a failed load or rescreening is tried again.
-const RETRY_SECONDS: i64 = 30;
+const RETRY_DELAY_SECONDS: i64 = 30;
 
 /// The `[screening]` table of the configuration.
 #[derive(Clone, Default, Debug, Deserialize)]
@@ -149,7 +149,7 @@ struct ScreeningState {
 
 impl ScreeningState {
     /// Returns the last rescreening if it used the lists in force and is younger than `days`.
-    fn rescreening_within(&self, days: i64, now: Timestamp) -> Option<&CompletedRescreening> {
+    fn recent_rescreening(&self, days: i64, now: Timestamp) -> Option<&CompletedRescreening> {
         let hashes = self.lists.as_ref().ok()?.manifest.list_hashes();
         let is_recent =
             |last: &CompletedRescreening| now.as_second() - last.started_at.as_second() < days * DAY_SECONDS;
@@ -248,7 +248,7 @@ impl ScreeningService {
         // The second day leaves time for the daily rescreening to finish.
         let is_screened = |customer| {
             state
-                .rescreening_within(2, now)
+                .recent_rescreening(2, now)
                 .is_some_and(|last| last.customers.binary_search(&customer).is_ok())
         };
         let names =
@@ -269,11 +269,11 @@ impl ScreeningService {
             }
         }
         let ids: Vec<String> = alerts.iter().map(|alert| alert.id.clone()).collect();
-        cases.open_cases(alerts)?;
+        cases.open_cases_for_alerts(alerts)?;
         ids.iter().try_fold(verdict, |verdict, id| Ok(verdict.max(cases.get(id)?.verdict())))
     }
 
-    fn change_list(&self, name: &str, file: Option<&[u8]>, caller: &str) -> Result<(), ApiError> {
+    fn update_sanctions_list(&self, name: &str, file: Option<&[u8]>, caller: &str) -> Result<(), ApiError> {
         let registry = lock_ignoring_poison(&self.registry);
         let may_restart = !self.config.required_lists.is_empty();
         let changed = registry.apply_list_change(&self.bank, &ListChange { name, file, caller, may_restart });
@@ -287,7 +287,7 @@ impl ScreeningService {
     fn reload_lists(&self, registry: &ListRegistry) {
         let lists = registry.load(&self.bank).map(Arc::new).map_err(Arc::new);
         let mut state = lock_ignoring_poison(&self.state);
-        state.retry_at = if lists.is_ok() { 0 } else { Timestamp::now().as_second() + RETRY_SECONDS };
+        state.retry_at = if lists.is_ok() { 0 } else { Timestamp::now().as_second() + RETRY_DELAY_SECONDS };
         state.lists = lists;
     }
 
@@ -299,7 +299,7 @@ impl ScreeningService {
 
     fn rescreen_if_due_at(&self, now: Timestamp) -> Result<(), ApiError> {
         let mut state = lock_ignoring_poison(&self.state);
-        let is_due = state.rescreening_within(1, now).is_none() && now.as_second() >= state.retry_at;
+        let is_due = state.recent_rescreening(1, now).is_none() && now.as_second() >= state.retry_at;
         if !std::mem::take(&mut state.is_rescreening_requested) && !is_due {
             return Ok(());
         }
@@ -317,12 +317,12 @@ impl ScreeningService {
                     customers,
                     alerts: alerts.len(),
                 };
-                lock_ignoring_poison(&self.cases).replace_standing(alerts).map(|()| rescreening)
+                lock_ignoring_poison(&self.cases).replace_customer_alerts(alerts).map(|()| rescreening)
             },
         );
         let mut state = lock_ignoring_poison(&self.state);
         state.rescreening_error = result.as_ref().err().map(ToString::to_string);
-        state.retry_at = if result.is_ok() { 0 } else { now.as_second() + RETRY_SECONDS };
+        state.retry_at = if result.is_ok() { 0 } else { now.as_second() + RETRY_DELAY_SECONDS };
         state.rescreening = Some(result?);
         Ok(())
     }
@@ -342,7 +342,7 @@ impl ScreeningService {
             "lists": state.lists.as_ref().map_or_else(|_| json!({}), |lists| json!(lists.manifest.lists)),
             "open_cases": open_cases,
             "rescreening": {
-                "due": state.is_rescreening_requested || state.rescreening_within(1, now).is_none(),
+                "due": state.is_rescreening_requested || state.recent_rescreening(1, now).is_none(),
                 "error": state.rescreening_error,
                 "started_at": last.map(|last| format!("{:.0}", last.started_at)),
                 "customers": last.map(|last| last.customers.len()),

@@ -4,7 +4,7 @@
 use crate::api::{ActiveServices, InterbankApi};
 use crate::cards::CardService;
 use crate::cipher::StateCipher;
-use crate::config::{InterbankConfig, PaymentRules, bank_key};
+use crate::config::{InterbankConfig, PaymentRules, normalize_bank_id};
 use crate::engine::PaymentEngine;
 use crate::error::InterbankError;
 use crate::http::{self, TlsIdentity};
@@ -62,7 +62,7 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
     http::serve(config.listen, tls.transpose()?, api.clone().into_router()).await?;
 
     let store = wait_for_store(&config).await?;
-    check_settings(&store, &rules).await?;
+    check_settings_unchanged(&store, &rules).await?;
     let ledger = SchemeLedger {
         client: Box::new(client),
         currency: LedgerCode::new(rules.currency.number()),
@@ -79,7 +79,7 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
     let (engine, outbox) = PaymentEngine::start(rules, store, ledger, screening).await?;
     transport.start(engine.clone(), outbox).await?;
     tokio::spawn(engine.clone().run_timers());
-    tokio::spawn(engine.clone().follow_position());
+    tokio::spawn(engine.clone().run_position_refresh());
     if let Some(days) = config.retention_days {
         tokio::spawn(engine.clone().run_retention(days.get()));
     }
@@ -117,9 +117,9 @@ async fn wait_for_store(config: &InterbankConfig) -> Result<PaymentStore, Interb
 }
 
 /// Checks that the settings on which stored payments depend are those of the first start.
-async fn check_settings(store: &PaymentStore, rules: &PaymentRules) -> Result<(), InterbankError> {
+async fn check_settings_unchanged(store: &PaymentStore, rules: &PaymentRules) -> Result<(), InterbankError> {
     let (bank, clearing_house, accounts) =
-        (bank_key(&rules.bank), bank_key(&rules.clearing_house), rules.accounts);
+        (normalize_bank_id(&rules.bank), normalize_bank_id(&rules.clearing_house), rules.accounts);
     let settings = format!(
         "bank {bank}, clearing house {clearing_house}, {}, accounts {}, {} and {}",
         rules.profile.currency, accounts.settlement, accounts.in_doubt, accounts.suspense

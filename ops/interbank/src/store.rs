@@ -29,10 +29,10 @@ use tokio::sync::oneshot;
 
 /// The size at which a frame takes no further commits.
 const FRAME_BYTES_MAX: usize = 8 << 20;
-const INDEX_INTERVAL: Duration = Duration::from_secs(1);
+const INDEX_UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 const INDEX_CACHE_BYTES: u64 = 256 << 20;
 /// The key under which the index records how much of the journal it covers. No table has the number 0.
-const INDEXED_KEY: &[u8] = b"\0";
+const INDEXED_POSITION_KEY: &[u8] = b"\0";
 /// The number of values that are copied out of expired segments while commits wait.
 const COPIED_VALUES_MAX: usize = 256;
 
@@ -163,9 +163,9 @@ impl PaymentStore {
         let journal = JournalSegments::open(journal, now_ms())?;
         File::open(directory)?.sync_all()?;
         let index = open_index(&directory.join("index"))?;
-        let indexed = index.get(INDEXED_KEY)?.and_then(|bytes| <[u8; 8]>::try_from(&*bytes).ok());
+        let indexed = index.get(INDEXED_POSITION_KEY)?.and_then(|bytes| <[u8; 8]>::try_from(&*bytes).ok());
         let end = journal.replay(indexed.map_or(0, u64::from_le_bytes), &mut |changes| {
-            changes.iter().try_for_each(|(key, location)| write_index(&index, key, *location))
+            changes.iter().try_for_each(|(key, location)| write_index_entry(&index, key, *location))
         })?;
         let recent = Mutex::new(RecentChanges { end, ..RecentChanges::default() });
         let (end, indexed) = (Mutex::new(end), Mutex::new(0));
@@ -239,14 +239,18 @@ impl PaymentStore {
     }
 
     /// Returns the end of the part of the journal that was written before `before_ms` and can be deleted, if any.
-    pub(crate) fn expired_end(&self, before_ms: i64, now_ms: i64) -> io::Result<Option<u64>> {
+    pub(crate) fn expired_journal_end(&self, before_ms: i64, now_ms: i64) -> io::Result<Option<u64>> {
         // Without this, the last segment of an idle service would never end.
         self.files.append(&mut lock_ignoring_poison(&self.files.end), &[], now_ms)?;
-        Ok(self.files.journal.expired_end(before_ms))
+        Ok(self.files.journal.expired_segments_end(before_ms))
     }
 
     /// Deletes the values before an [`expired_end`](Self::expired_end), except those with the `needed` keys. It blocks.
-    pub(crate) fn delete_before(&self, expired_end: u64, needed: &[(StoreTable, Vec<u8>)]) -> io::Result<()> {
+    pub(crate) fn delete_expired_values(
+        &self,
+        expired_end: u64,
+        needed: &[(StoreTable, Vec<u8>)],
+    ) -> io::Result<()> {
         let files = &*self.files;
         for keys in needed.chunks(COPIED_VALUES_MAX) {
             let (mut end, mut entries) = (lock_ignoring_poison(&files.end), Vec::new());
@@ -269,8 +273,9 @@ impl PaymentStore {
             }
             Ok(())
         };
-        while files.journal.delete_first(&mut forget, &|| Ok(files.index.flush().map(drop)?))? < expired_end {
-        }
+        while files.journal.delete_oldest_segment(&mut forget, &|| Ok(files.index.flush().map(drop)?))?
+            < expired_end
+        {}
         Ok(())
     }
 }
@@ -284,7 +289,7 @@ impl Drop for PaymentStore {
     }
 }
 
-fn write_index(index: &sled::Db, key: &[u8], location: Option<ValueLocation>) -> io::Result<()> {
+fn write_index_entry(index: &sled::Db, key: &[u8], location: Option<ValueLocation>) -> io::Result<()> {
     match location {
         Some(location) => index.insert(key, &location.to_bytes()[..])?,
         None => index.remove(key)?,
@@ -351,7 +356,7 @@ impl StoreFiles {
     }
 
     fn maintain_index(&self, stopped: &mpsc::Receiver<()>) -> io::Result<()> {
-        while stopped.recv_timeout(INDEX_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+        while stopped.recv_timeout(INDEX_UPDATE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             self.update_index()?;
         }
         Ok(())
@@ -369,10 +374,10 @@ impl StoreFiles {
             (recent.moving.clone(), recent.end)
         };
         let write = || -> io::Result<()> {
-            moving.iter().try_for_each(|(key, location)| write_index(&self.index, key, *location))?;
+            moving.iter().try_for_each(|(key, location)| write_index_entry(&self.index, key, *location))?;
             // The position may reach the disk only after the changes that it covers.
             self.index.flush()?;
-            self.index.insert(INDEXED_KEY, &end.to_le_bytes()[..])?;
+            self.index.insert(INDEXED_POSITION_KEY, &end.to_le_bytes()[..])?;
             Ok(self.index.flush().map(drop)?)
         };
         write().inspect_err(|error| drop(self.failure.set(error.to_string())))?;
@@ -387,7 +392,7 @@ mod tests {
     use super::*;
 
     /// Writes three commits, and returns the journal and its length after the second.
-    async fn three_commits() -> (Vec<u8>, usize) {
+    async fn sample_three_commit_journal() -> (Vec<u8>, usize) {
         let directory = tempfile::tempdir().unwrap();
         let store = PaymentStore::open(directory.path(), None).unwrap().unwrap();
         let mut segments = fs::read_dir(directory.path().join("journal")).unwrap();
@@ -415,7 +420,7 @@ mod tests {
 
     #[tokio::test]
     async fn torn_commit_is_dropped_as_a_whole() {
-        let (journal, second) = three_commits().await;
+        let (journal, second) = sample_three_commit_journal().await;
         assert_eq!(keys_after_restart(&journal).unwrap(), [b"b", b"c"]);
         for length in [second, second + 7, second + 29, journal.len() - 1] {
             assert_eq!(keys_after_restart(&journal[..length]).unwrap(), [b"a", b"b"], "cut at {length}");
@@ -429,7 +434,7 @@ mod tests {
         let store = open().unwrap();
         for day in 1..=3_u8 {
             store.commit(vec![table.put_write(&[day], vec![day])]).wait_until_durable().await.unwrap();
-            store.expired_end(0, now_ms() + i64::from(day) * 100_000_000).unwrap();
+            store.expired_journal_end(0, now_ms() + i64::from(day) * 100_000_000).unwrap();
         }
         drop(store);
         fs::remove_dir_all(directory.path().join("index")).unwrap();
@@ -445,7 +450,7 @@ mod tests {
 
     #[tokio::test]
     async fn corruption_before_the_last_commit_is_reported() {
-        let (mut journal, second) = three_commits().await;
+        let (mut journal, second) = sample_three_commit_journal().await;
         journal[second - 1] ^= 1;
         assert_eq!(keys_after_restart(&journal).unwrap_err().kind(), io::ErrorKind::InvalidData);
     }

@@ -35,14 +35,14 @@ impl WorkList {
             Self::InDoubt => payment.state.is_in_doubt(),
             Self::Held => payment.state.phase == PaymentPhase::Held,
             Self::Suspense => payment.is_in_suspense(),
-            Self::Recalls => payment.open_recall().is_some(),
+            Self::Recalls => payment.unresolved_recall().is_some(),
             Self::Owed => payment.state.phase == PaymentPhase::Owed,
             Self::Open => !payment.state.is_final() || payment.pending_return().is_some(),
         }
     }
 
     /// Returns whether a payment is on any list. Only such a payment can have a timer.
-    pub(crate) fn any_contains(payment: &PaymentRecord) -> bool {
+    pub(crate) fn is_on_any_list(payment: &PaymentRecord) -> bool {
         Self::ALL.iter().any(|(list, ..)| list.contains(payment))
     }
 }
@@ -70,7 +70,7 @@ impl PaymentTracker {
     /// Records a payment's lists and its next timer.
     pub(crate) fn update(&mut self, payment: &PaymentRecord, due_ms: Option<i64>) {
         self.set_timer(payment.id, None);
-        if WorkList::any_contains(payment) {
+        if WorkList::is_on_any_list(payment) {
             let is_listed = WorkList::ALL.map(|(list, ..)| list.contains(payment));
             let is_stalled = payment.follow_up.stalled.is_some();
             let problem = is_stalled.then(|| self.payments.get_mut(&payment.id)?.problem.take()).flatten();
@@ -100,7 +100,7 @@ impl PaymentTracker {
     }
 
     /// Removes the earliest timer if it is due.
-    pub(crate) fn pop_due(&mut self, now_ms: i64) -> Option<PaymentId> {
+    pub(crate) fn pop_due_timer(&mut self, now_ms: i64) -> Option<PaymentId> {
         let (_, id) = self.timers.first().copied().filter(|(due_ms, _)| *due_ms <= now_ms)?;
         self.set_timer(id, None);
         Some(id)

@@ -256,7 +256,7 @@ impl Model for LifeCycle {
             Property::always("ends in agreement", |model: &Self, world: &World| {
                 model.ends_in_agreement(world.clone())
             }),
-            Property::sometimes("settles", |_, world: &World| world.payment.has_moved()),
+            Property::sometimes("settles", |_, world: &World| world.payment.is_posted_to_settlement()),
         ]
     }
 }

@@ -28,29 +28,30 @@ impl DiskGrowth {
         let (first, last) = (report.samples.first()?, report.samples.last()?);
         let elapsed_ms =
             last.at_ms.checked_sub(first.at_ms).filter(|elapsed| *elapsed >= OBSERVATION_MS_MIN)?;
-        let bytes_per_day = per_day(first.disk_free_bytes.saturating_sub(last.disk_free_bytes), elapsed_ms);
+        let bytes_per_day =
+            scale_to_daily_rate(first.disk_free_bytes.saturating_sub(last.disk_free_bytes), elapsed_ms);
         Some(Self { bytes_per_day, free_bytes: last.disk_free_bytes, at_ms: last.at_ms })
     }
 
     /// Returns the whole days until the disk is full, or `None` if that is more than a year.
-    pub(super) fn days_left(self) -> Option<u64> {
+    pub(super) fn days_until_full(self) -> Option<u64> {
         self.free_bytes.checked_div(self.bytes_per_day).filter(|days| *days < 366)
     }
 
     fn projected_full_date(self) -> Option<String> {
-        self.days_left()?;
-        let remaining_ms = per_day(self.free_bytes, self.bytes_per_day);
+        self.days_until_full()?;
+        let remaining_ms = scale_to_daily_rate(self.free_bytes, self.bytes_per_day);
         format_timestamp(self.at_ms.saturating_add(remaining_ms)).get(..10).map(str::to_owned)
     }
 }
 
-fn per_day(amount: u64, elapsed_ms: u64) -> u64 {
+fn scale_to_daily_rate(amount: u64, elapsed_ms: u64) -> u64 {
     u64::try_from(u128::from(amount) * u128::from(DAY_MS) / u128::from(elapsed_ms.max(1))).unwrap_or(u64::MAX)
 }
 
 /// Extrapolates the sum of a node's samples to one day.
 fn extrapolate_to_day(report: &NodeReport, metric: impl Fn(&Sample) -> u64) -> u64 {
-    per_day(
+    scale_to_daily_rate(
         report.samples.iter().map(metric).sum(),
         report.samples.iter().map(|sample| sample.lasts_ms).sum(),
     )
@@ -113,7 +114,7 @@ mod tests {
         let filling = sample_node_report(60, [241_000_000_000, 240_000_000_000]);
         let growth = DiskGrowth::from_report(&filling).unwrap();
         assert_eq!(
-            (growth.days_left(), growth.projected_full_date().as_deref()),
+            (growth.days_until_full(), growth.projected_full_date().as_deref()),
             (Some(10), Some("1970-01-11"))
         );
         assert_eq!(extrapolate_to_day(&filling, |sample| sample.transfers), 50 * 86_400);

@@ -19,7 +19,7 @@ fn cluster_client_and_messages(form: &PostedForm) -> Result<(&Client, &'static O
         .ok_or_else(|| Error::not_found(messages.local_ledger))
 }
 
-fn redirect_back(form: &PostedForm, flash: &str) -> Response {
+fn redirect_to_nodes_page(form: &PostedForm, flash: &str) -> Response {
     redirect_with_flash(&form.session, RETURN_PATH, flash)
 }
 
@@ -36,14 +36,14 @@ pub(super) async fn drain_node(form: PostedForm) -> Result<Response, Error> {
     let node_status = node_status.ok_or_else(|| Error::not_found(fill!(messages.no_such_node, node)))?;
     let groups: Vec<String> = client.drain(node_status).await?.into_iter().map(name).collect();
     let groups = if groups.is_empty() { messages.nothing.to_owned() } else { groups.join(", ") };
-    Ok(redirect_back(&form, &fill!(messages.drained, node, groups)))
+    Ok(redirect_to_nodes_page(&form, &fill!(messages.drained, node, groups)))
 }
 
 pub(super) async fn transfer_leadership(form: PostedForm) -> Result<Response, Error> {
     let (client, messages) = cluster_client_and_messages(&form)?;
     let (group, to): (u32, u64) = (form.parse_number("group")?, form.parse_number("to")?);
     client.transfer_leader(group, to).await?;
-    Ok(redirect_back(&form, &fill!(messages.transferred, node = to, group = name(group))))
+    Ok(redirect_to_nodes_page(&form, &fill!(messages.transferred, node = to, group = name(group))))
 }
 
 pub(super) async fn move_replica(form: PostedForm) -> Result<Response, Error> {
@@ -51,7 +51,7 @@ pub(super) async fn move_replica(form: PostedForm) -> Result<Response, Error> {
     let group: u32 = form.parse_number("group")?;
     let (from, to): (u64, u64) = (form.parse_number("from")?, form.parse_number("to")?);
     client.move_replica(group, from, to).await?;
-    Ok(redirect_back(&form, &fill!(messages.moved, shard = group, node = from, to)))
+    Ok(redirect_to_nodes_page(&form, &fill!(messages.moved, shard = group, node = from, to)))
 }
 
 pub(super) async fn add_shard(form: PostedForm) -> Result<Response, Error> {
@@ -59,7 +59,7 @@ pub(super) async fn add_shard(form: PostedForm) -> Result<Response, Error> {
     let (group, from): (u32, u32) = (form.parse_number("group")?, form.parse_number("from")?);
     // The shard number comes from the form, so submitting it twice creates only one shard.
     client.add_shard(group, form.parse_numbers("nodes")?, from).await?;
-    Ok(redirect_back(&form, &fill!(messages.shard_added, shard = group)))
+    Ok(redirect_to_nodes_page(&form, &fill!(messages.shard_added, shard = group)))
 }
 
 pub(super) async fn add_node(form: PostedForm) -> Result<Response, Error> {
@@ -68,7 +68,7 @@ pub(super) async fn add_node(form: PostedForm) -> Result<Response, Error> {
     let (peer_address, client_address) =
         (form.field_text("peer").to_owned(), form.field_text("client").to_owned());
     client.add_node(wire::Node { id, peer_address, client_address }).await?;
-    Ok(redirect_back(&form, &fill!(messages.node_added, node = id)))
+    Ok(redirect_to_nodes_page(&form, &fill!(messages.node_added, node = id)))
 }
 
 pub(super) async fn remove_node(form: PostedForm) -> Result<Response, Error> {
@@ -78,7 +78,7 @@ pub(super) async fn remove_node(form: PostedForm) -> Result<Response, Error> {
         return Err(Error::bad_request(MessageCatalog::current().operators.remove_node_help));
     }
     client.remove_node(node).await?;
-    Ok(redirect_back(&form, &fill!(messages.node_removed, node)))
+    Ok(redirect_to_nodes_page(&form, &fill!(messages.node_removed, node)))
 }
 
 pub(super) async fn upgrade_cluster(form: PostedForm) -> Result<Response, Error> {

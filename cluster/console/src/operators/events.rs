@@ -54,7 +54,7 @@ pub(super) async fn events_page(
         return Ok(layout::render_page(&session, messages.events, &html! { p { (messages.local_ledger) } }));
     };
     let selected_kind = EVENT_KINDS.into_iter().find(|kind| kind.name() == filter.kind);
-    let merged = latest_first(&cluster_report, selected_kind);
+    let merged = merge_events_latest_first(&cluster_report, selected_kind);
     let columns =
         [messages.when, messages.kind, messages.description, messages.observed_by].map(TableColumn::Text);
     let rows = merged.iter().take(LINES_MAX).map(|MergedEvent { event, observers }| {
@@ -81,7 +81,10 @@ pub(super) async fn events_page(
     Ok(layout::render_page(&session, messages.events, &body))
 }
 
-fn latest_first(cluster_report: &ClusterReport, selected_kind: Option<EventKind>) -> Vec<MergedEvent> {
+fn merge_events_latest_first(
+    cluster_report: &ClusterReport,
+    selected_kind: Option<EventKind>,
+) -> Vec<MergedEvent> {
     let all = cluster_report
         .reports
         .iter()
@@ -123,10 +126,10 @@ mod tests {
             (2, report(vec![event(1_200, "shard 1: node 2 leads"), event(60_000, "shard 1: node 2 leads")])),
         ];
         let cluster_report = ClusterReport { reports, ..ClusterReport::default() };
-        let merged = latest_first(&cluster_report, None);
+        let merged = merge_events_latest_first(&cluster_report, None);
         let merged: Vec<_> =
             merged.iter().map(|merged| (merged.event.at_ms, merged.observers.len())).collect();
         assert_eq!(merged, [(90_000, 1), (60_000, 1), (1_000, 2)]);
-        assert!(latest_first(&cluster_report, Some(EventKind::Order)).is_empty());
+        assert!(merge_events_latest_first(&cluster_report, Some(EventKind::Order)).is_empty());
     }
 }

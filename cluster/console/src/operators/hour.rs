@@ -9,7 +9,7 @@ const CHART_SPAN_MINUTES: u64 = 60;
 const MINUTE_MS: u64 = 60_000;
 
 /// Formats a metric's value.
-type FormatFn = fn(u64) -> String;
+type MetricFormatter = fn(u64) -> String;
 
 /// Returns the minutes to display, numbered since 1970: the hour up to the latest sample, starting no earlier
 /// than the first sample.
@@ -60,8 +60,8 @@ fn widen_to_i128(value: u64) -> i128 {
 }
 
 /// Renders a chart with one line for all nodes combined.
-pub(super) fn combined_chart(
-    (title, format_value): (&str, FormatFn),
+pub(super) fn render_all_nodes_chart(
+    (title, format_value): (&str, MetricFormatter),
     reports: &[(u64, NodeReport)],
     extract: impl Fn(&[Sample]) -> u64,
     join: impl Fn(u64, u64) -> u64,
@@ -78,7 +78,7 @@ pub(super) fn combined_chart(
 
 /// Renders a chart with one line per node.
 pub(super) fn per_node_chart(
-    (title, format_value): (&str, FormatFn),
+    (title, format_value): (&str, MetricFormatter),
     node: &str,
     reports: &[(u64, NodeReport)],
     extract: impl Fn(&[Sample]) -> u64,
@@ -95,7 +95,7 @@ pub(super) fn per_node_chart(
 }
 
 fn render_minute_chart(
-    (title, format_value): (&str, FormatFn),
+    (title, format_value): (&str, MetricFormatter),
     minutes: &[u64],
     series: &[Series],
 ) -> Markup {

@@ -4,7 +4,8 @@
 use super::{capacity, hour};
 use crate::i18n::Operators;
 use crate::layout::{
-    self, Severity, TableColumn, render_message, render_post_form, render_required_field, render_select,
+    self, MessageSeverity, TableColumn, render_message, render_post_form, render_required_field,
+    render_select,
 };
 use crate::session::Session;
 use fen_access::role::Permission;
@@ -22,7 +23,7 @@ pub(super) async fn nodes_page(session: Session) -> Markup {
         Some(cluster_report) => html! {
             div #nodes data-live {
                 @if !cluster_report.standing.plan.is_empty() {
-                    (render_message(Severity::Warning, &html! {
+                    (render_message(MessageSeverity::Warning, &html! {
                         (messages.in_progress) ":"
                         ul { @for step in &cluster_report.standing.plan { li { (step) } } }
                     }))
@@ -99,7 +100,7 @@ fn render_shards_table(messages: &Operators, cluster_status: &ClusterStatus) -> 
                 @else if group.leader == 0 { (messages.no_leader) }
                 @else { (messages.node) " " (group.leader) }
             },
-            html! { (join_ids(&group.voters)) @if !group.learners.is_empty() { " + " (join_ids(&group.learners)) } },
+            html! { (format_node_ids(&group.voters)) @if !group.learners.is_empty() { " + " (format_node_ids(&group.learners)) } },
             html! { @match max_lag {
                 Some(lag) => { (messages.node) " " (lag.node) ": " (count(lag.entries)) }
                 None => "–",
@@ -111,7 +112,7 @@ fn render_shards_table(messages: &Operators, cluster_status: &ClusterStatus) -> 
     layout::render_stacking_table(&columns, &rows.collect::<Vec<_>>())
 }
 
-fn join_ids(nodes: &[u64]) -> String {
+fn format_node_ids(nodes: &[u64]) -> String {
     nodes.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")
 }
 
@@ -120,7 +121,7 @@ fn render_last_hour_charts(messages: &Operators, cluster_report: &ClusterReport)
     html! {
         (hour::per_node_chart((messages.memory_hour, count), node, reports, |samples| hour::max_over_samples(samples, |sample| sample.memory_bytes >> 20)))
         (hour::per_node_chart((messages.entries_hour, hour::format_tenths), node, reports, |samples| hour::rate_per_second_tenths(samples, |sample| sample.entries)))
-        (hour::combined_chart((messages.lag_hour, count), reports, |samples| hour::max_over_samples(samples, |sample| sample.lag_entries), u64::max))
+        (hour::render_all_nodes_chart((messages.lag_hour, count), reports, |samples| hour::max_over_samples(samples, |sample| sample.lag_entries), u64::max))
     }
 }
 

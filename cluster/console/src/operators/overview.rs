@@ -4,7 +4,7 @@ use super::capacity::DiskGrowth;
 use super::hour;
 use crate::error::Error;
 use crate::i18n::Operators;
-use crate::layout::{self, Severity, render_key_metrics, render_message};
+use crate::layout::{self, MessageSeverity, render_key_metrics, render_message};
 use crate::session::Session;
 use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
@@ -37,12 +37,12 @@ fn cluster_overview(session: &Session, messages: &Operators, cluster_report: &Cl
     let cluster_status = &cluster_report.standing;
     html! {
         div #now data-live {
-            (render_alerts(session, messages, cluster_status, disk_soon(cluster_report)))
+            (render_alerts(session, messages, cluster_status, days_until_disk_full_if_soon(cluster_report)))
             (render_key_metrics(&current_metrics(messages, cluster_report)))
         }
         div #hour.charts data-live {
-            (hour::combined_chart((messages.transfers_hour, hour::format_tenths), &cluster_report.reports, transfers_per_second_tenths, |left, right| left + right))
-            (hour::combined_chart((messages.p99_hour, count), &cluster_report.reports, |samples| latency_us(samples).div_ceil(1_000), u64::max))
+            (hour::render_all_nodes_chart((messages.transfers_hour, hour::format_tenths), &cluster_report.reports, transfers_per_second_tenths, |left, right| left + right))
+            (hour::render_all_nodes_chart((messages.p99_hour, count), &cluster_report.reports, |samples| worst_p99_latency_us(samples).div_ceil(1_000), u64::max))
         }
     }
 }
@@ -51,19 +51,23 @@ fn transfers_per_second_tenths(samples: &[fen_api::report::Sample]) -> u64 {
     hour::rate_per_second_tenths(samples, |sample| sample.transfers)
 }
 
-fn latency_us(samples: &[fen_api::report::Sample]) -> u64 {
+fn worst_p99_latency_us(samples: &[fen_api::report::Sample]) -> u64 {
     hour::max_over_samples(samples, |sample| sample.latency_p99_us)
 }
 
 /// Returns the days until a disk is full, if that is soon.
-fn disk_soon(cluster_report: &ClusterReport) -> Option<u64> {
-    const WARNING_DAYS: u64 = 14;
-    disk_days(cluster_report).filter(|days| *days < WARNING_DAYS)
+fn days_until_disk_full_if_soon(cluster_report: &ClusterReport) -> Option<u64> {
+    const DISK_FULL_WARNING_DAYS: u64 = 14;
+    days_until_first_disk_full(cluster_report).filter(|days| *days < DISK_FULL_WARNING_DAYS)
 }
 
 /// Returns the days until the first disk is full, if that is within a year.
-fn disk_days(cluster_report: &ClusterReport) -> Option<u64> {
-    cluster_report.reports.iter().filter_map(|(_, report)| DiskGrowth::from_report(report)?.days_left()).min()
+fn days_until_first_disk_full(cluster_report: &ClusterReport) -> Option<u64> {
+    cluster_report
+        .reports
+        .iter()
+        .filter_map(|(_, report)| DiskGrowth::from_report(report)?.days_until_full())
+        .min()
 }
 
 /// Renders the current problems, most severe first, each with its remedy.
@@ -76,19 +80,19 @@ fn render_alerts(
     let problems = cluster_status.problems();
     html! {
         @if cluster_status.reply.nodes.is_empty() && problems.is_empty() {
-            (render_message(Severity::Warning, &html! { (messages.not_bootstrapped) }))
+            (render_message(MessageSeverity::Warning, &html! { (messages.not_bootstrapped) }))
         } @else if problems.is_empty() && disk_soon.is_none() {
-            (render_message(Severity::Success, &html! { (messages.healthy) }))
+            (render_message(MessageSeverity::Success, &html! { (messages.healthy) }))
         } @else if problems.is_empty() {
-            (render_message(Severity::Warning, &html! { (messages.disk_is_filling) }))
+            (render_message(MessageSeverity::Warning, &html! { (messages.disk_is_filling) }))
         } @else {
             h2 { (messages.needs_attention) }
             @for problem in &problems {
-                (render_message(Severity::Error, &html! { p { strong { (problem.what) } } p { (problem.help) } }))
+                (render_message(MessageSeverity::Error, &html! { p { strong { (problem.what) } } p { (problem.help) } }))
             }
         }
         @if !cluster_status.plan.is_empty() {
-            (render_message(Severity::Warning, &html! { (messages.in_progress) ":" ul { @for step in &cluster_status.plan { li { (step) } } } }))
+            (render_message(MessageSeverity::Warning, &html! { (messages.in_progress) ":" ul { @for step in &cluster_status.plan { li { (step) } } } }))
         }
         @if let Some(versions) = cluster_status.versions() {
             div.message.careful {
@@ -139,8 +143,8 @@ fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) 
         (messages.p99, html! { @match p99 { Some(us) => { (format_us_as_ms(us)) " ms" }, None => "–" } }),
         (
             messages.disk,
-            html! { @match disk_days(cluster_report) {
-                Some(days) if disk_soon(cluster_report).is_some() => span.bad-word { (days) },
+            html! { @match days_until_first_disk_full(cluster_report) {
+                Some(days) if days_until_disk_full_if_soon(cluster_report).is_some() => span.bad-word { (days) },
                 Some(days) => (days),
                 None if is_disk_known => (messages.over_a_year),
                 None => (messages.unknown),

@@ -4,7 +4,7 @@ use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
-use crate::layout::{self, Severity, TableColumn, render_stacking_table};
+use crate::layout::{self, MessageSeverity, TableColumn, render_stacking_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
@@ -17,10 +17,10 @@ use maud::{Markup, html};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The number of audit trail lines per page.
-const LINES_MAX: usize = 200;
+const AUDIT_LINES_PER_PAGE: usize = 200;
 
-async fn send_request(client: &Client, request: &AccessControlRequest) -> Result<AccessReply, Error> {
-    let malformed = |error: serde_json::Error| Error::unreachable(error.to_string());
+async fn send_access_request(client: &Client, request: &AccessControlRequest) -> Result<AccessReply, Error> {
+    let malformed = |error: serde_json::Error| Error::service_unavailable(error.to_string());
     let reply = client.access(&serde_json::to_string(request).map_err(malformed)?).await?;
     serde_json::from_str(&reply).map_err(malformed)
 }
@@ -30,8 +30,8 @@ fn cluster_client(session: &Session) -> Option<&Client> {
     session.cluster.as_ref()
 }
 
-fn unexpected_reply(messages: &Staff) -> Error {
-    Error::unreachable(messages.unexpected_response)
+fn unexpected_reply_error(messages: &Staff) -> Error {
+    Error::service_unavailable(messages.unexpected_response)
 }
 
 fn now_ms() -> u64 {
@@ -41,12 +41,19 @@ fn now_ms() -> u64 {
 
 /// If a form's request is now awaiting approval, attaches the form's reason to the proposal and redirects to
 /// it.
-pub(super) async fn attach_reason(session: &Session, rejected: &Error, reason: &str) -> Option<Response> {
+pub(super) async fn attach_reason_to_proposal(
+    session: &Session,
+    rejected: &Error,
+    reason: &str,
+) -> Option<Response> {
     let id = rejected.proposal().filter(|_| !reason.is_empty())?;
     // If this fails, the proposal still exists, and its page prompts for the reason.
-    send_request(cluster_client(session)?, &AccessControlRequest::Reason { id, reason: reason.to_owned() })
-        .await
-        .ok()?;
+    send_access_request(
+        cluster_client(session)?,
+        &AccessControlRequest::Reason { id, reason: reason.to_owned() },
+    )
+    .await
+    .ok()?;
     let messages = session.messages();
     let flash = format!("{} {} {id}", messages.errors.awaiting_approval, messages.errors.proposal);
     Some(redirect_with_flash(session, &format!("/console/proposals#{id}"), &flash))
@@ -62,9 +69,10 @@ pub(super) async fn proposals_page(session: Session) -> PageResult {
         )
         .into_response());
     };
-    let AccessReply::Proposals(mut all) = send_request(client, &AccessControlRequest::Proposals).await?
+    let AccessReply::Proposals(mut all) =
+        send_access_request(client, &AccessControlRequest::Proposals).await?
     else {
-        return Err(unexpected_reply(messages));
+        return Err(unexpected_reply_error(messages));
     };
     all.reverse();
     let now = now_ms();
@@ -73,13 +81,13 @@ pub(super) async fn proposals_page(session: Session) -> PageResult {
     let body = html! {
         p.quiet { (messages.proposals_help) }
         @if waiting.is_empty() { p { (messages.nothing_pending) } }
-        @for view in waiting { (pending_proposal(&session, view)) }
-        @if !closed.is_empty() { h2 { (messages.decided) } (closed_proposals(messages, &closed, now)) }
+        @for view in waiting { (render_pending_proposal(&session, view)) }
+        @if !closed.is_empty() { h2 { (messages.decided) } (render_closed_proposals(messages, &closed, now)) }
     };
     Ok(layout::render_page(&session, messages.proposals, &body).into_response())
 }
 
-fn pending_proposal(session: &Session, view: &ProposalView) -> Markup {
+fn render_pending_proposal(session: &Session, view: &ProposalView) -> Markup {
     let (messages, proposal) = (&session.messages().staff, &view.proposal);
     let principal = proposal.by.to_string();
     let action = |verb: &str| format!("/console/proposals/{}/{verb}", proposal.id);
@@ -134,7 +142,7 @@ fn truncate_to_minute(timestamp: &str) -> String {
     timestamp.get(..16).unwrap_or(timestamp).replace('T', " ")
 }
 
-fn closed_proposals(messages: &Staff, proposals: &[&ProposalView], now: u64) -> Markup {
+fn render_closed_proposals(messages: &Staff, proposals: &[&ProposalView], now: u64) -> Markup {
     let columns = [
         TableColumn::Number(messages.number),
         TableColumn::Text(messages.what),
@@ -158,15 +166,15 @@ fn closed_proposals(messages: &Staff, proposals: &[&ProposalView], now: u64) -> 
 
 pub(super) async fn decide_proposal(Path((id, verb)): Path<(u64, String)>, form: PostedForm) -> PageResult {
     let (session, messages) = (&form.session, &form.session.messages().staff);
-    let client = cluster_client(session).ok_or_else(Error::no_page)?;
+    let client = cluster_client(session).ok_or_else(Error::page_not_found)?;
     let request = match verb.as_str() {
         "release" => AccessControlRequest::Release { id, hash: form.field_text("hash").to_owned() },
         "withdraw" => AccessControlRequest::Withdraw { id },
         "reason" => AccessControlRequest::Reason { id, reason: form.field_text("reason").to_owned() },
-        _ => return Err(Error::no_page()),
+        _ => return Err(Error::page_not_found()),
     };
-    let AccessReply::Done { text } = send_request(client, &request).await? else {
-        return Err(unexpected_reply(messages));
+    let AccessReply::Done { text } = send_access_request(client, &request).await? else {
+        return Err(unexpected_reply_error(messages));
     };
     Ok(redirect_with_flash(session, &format!("/console/proposals#{id}"), &text))
 }
@@ -187,17 +195,18 @@ pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResul
         None => text("about"),
     };
     // One extra line reveals whether there are more.
-    let limit = LINES_MAX + 1;
+    let limit = AUDIT_LINES_PER_PAGE + 1;
     let (op, from, to) = (text("op"), text("from"), text("to"));
     let query = AuditQuery { who, op, from, to, about, limit, ..AuditQuery::default() };
     let request = AccessControlRequest::AuditOfAll(query);
-    let AccessReply::AuditOfAll { mut lines, silent: unresponsive } = send_request(client, &request).await?
+    let AccessReply::AuditOfAll { mut lines, silent: unresponsive } =
+        send_access_request(client, &request).await?
     else {
-        return Err(unexpected_reply(messages));
+        return Err(unexpected_reply_error(messages));
     };
     lines.reverse();
-    let has_more = lines.len() > LINES_MAX;
-    lines.truncate(LINES_MAX);
+    let has_more = lines.len() > AUDIT_LINES_PER_PAGE;
+    lines.truncate(AUDIT_LINES_PER_PAGE);
     let (changes, reads): (Vec<AuditEntry>, Vec<AuditEntry>) =
         lines.into_iter().partition(AuditEntry::is_change);
     let mut operations: Vec<(String, String)> = vec![(String::new(), messages.every_operation.to_owned())];
@@ -217,12 +226,12 @@ pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResul
         }
         p.quiet { (messages.audit_help) }
         @if !unresponsive.is_empty() {
-            (layout::render_message(Severity::Warning, &html! {
+            (layout::render_message(MessageSeverity::Warning, &html! {
                 (messages.audit_unresponsive)
                 ul { @for (node, reason) in &unresponsive { li { (session.messages().operators.node) " " (node) ": " (reason) } } }
             }))
         }
-        @if has_more { (layout::render_message(Severity::Warning, &html! { p { (fill!(messages.audit_more, lines_max = LINES_MAX)) } })) }
+        @if has_more { (layout::render_message(MessageSeverity::Warning, &html! { p { (fill!(messages.audit_more, lines_max = AUDIT_LINES_PER_PAGE)) } })) }
         h2 { (messages.audit_changes) }
         (audit_table(messages, &changes))
         details open[changes.is_empty()] {

@@ -5,14 +5,14 @@ use super::cash;
 use super::deposit_products;
 use super::documents;
 use super::forms::{FieldKind, FormInput, PageResult};
-use super::payment_forms::{pay_form, reserve_form};
+use super::payment_forms::{render_payment_form, render_reserve_funds_form};
 use super::show::format_timestamp;
-use super::show::{self, PageQuery, path_id, query_param};
+use super::show::{self, PageQuery, parse_path_id, query_param};
 use super::standing;
 use crate::charts::{self, Chart, Series};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_stacking_table};
+use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_stacking_table};
 use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
@@ -28,7 +28,7 @@ use maud::{Markup, html};
 use std::time::{Duration, Instant};
 
 /// The number of statement lines per page.
-const PAGE_LINES: u32 = 50;
+const STATEMENT_LINES_PER_PAGE: u32 = 50;
 
 /// The number of recent entries from which the chart is drawn.
 const CHART_ENTRIES: u32 = 2_000;
@@ -39,7 +39,7 @@ const CALLERS_PER_QUERY: usize = 5;
 const CALLER_LOOKUP_BUDGET: Duration = Duration::from_millis(100);
 
 /// How long the page waits for the parties of its reservations.
-const RESERVATIONS_TIMEOUT: Duration = Duration::from_secs(3);
+const RESERVATION_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The maximum number of days in the chart.
 const CHART_DAYS_MAX: usize = 120;
@@ -61,7 +61,7 @@ struct AccountView {
 type OpenerAndRequesters = (Option<String>, Vec<Option<String>>);
 
 /// The requested part of a statement.
-struct StatementPage {
+struct StatementPageRequest {
     account: AccountId,
     period: Period,
     after: Option<String>,
@@ -75,20 +75,23 @@ async fn load_reservations(session: &Session, position: &Position) -> Result<Vec
         return Ok(Vec::new());
     }
     let lookup = session.query_ledger(move |connection| connection.transfers(ids));
-    let found = tokio::time::timeout(RESERVATIONS_TIMEOUT, lookup).await;
+    let found = tokio::time::timeout(RESERVATION_LOOKUP_TIMEOUT, lookup).await;
     found.unwrap_or_else(|_elapsed| Ok(vec![None; position.pendings.len()]))
 }
 
 /// Fetches all data for the page concurrently, because in a cluster each query is a round trip to another
 /// node.
-async fn load_view(session: &Session, page: StatementPage) -> Result<Option<AccountView>, Error> {
+async fn load_account_view(
+    session: &Session,
+    page: StatementPageRequest,
+) -> Result<Option<AccountView>, Error> {
     let account = page.account;
     let request = StatementQuery {
         account_id: account,
         period: page.period,
         direction: Direction::NewestFirst,
         after: None,
-        limit: PAGE_LINES,
+        limit: STATEMENT_LINES_PER_PAGE,
     };
     let (account_state, statement_page, latest, agreed, today) = tokio::try_join!(
         session.query_ledger(move |connection| connection.account_position(account)),
@@ -145,16 +148,20 @@ pub(super) async fn account_page(
     query: PageQuery,
 ) -> PageResult {
     let (strings, started) = (&session.messages().staff, Instant::now());
-    let account = AccountId::new(path_id(&account_param)?);
+    let account = AccountId::new(parse_path_id(&account_param)?);
     let after = Some(query_param(&query, "after").to_owned()).filter(|after| !after.is_empty());
-    let page = StatementPage { account, period: parse_period(&query)?, after };
-    let found = load_view(&session, page).await?;
+    let page = StatementPageRequest { account, period: parse_period(&query)?, after };
+    let found = load_account_view(&session, page).await?;
     let view = found.ok_or_else(|| Error::not_found(fill!(strings.no_account, account = account_param)))?;
     let lines: Vec<TransferId> = view.statement.lines.iter().map(|line| line.transfer.id).collect();
-    let name = format!("entry submitters: account={account_param} first_entry={:?} count={}", lines.first(), lines.len());
+    let name = format!(
+        "entry submitters: account={account_param} first_entry={:?} count={}",
+        lines.first(),
+        lines.len()
+    );
     let (cash, lookup) = tokio::join!(
         cash::internal_account_choices(&session, view.position.account.ledger.get()),
-        session.slow_lookup((name, started), move |connection| look_up_opener_and_requesters(
+        session.cached_history_lookup((name, started), move |connection| look_up_opener_and_requesters(
             connection, account, &lines
         ))
     );
@@ -191,7 +198,7 @@ pub(super) async fn account_page(
             p { (show::render_link(&format!("/console/audit?about={}", format_id(account.get())), strings.audit_history)) }
         }
         (layout::render_action_row(&html! {
-            @if session.has_permission(Permission::Pay) { (pay_forms(&session, &view.position, &cash)) }
+            @if session.has_permission(Permission::Pay) { (render_payment_forms(&session, &view.position, &cash)) }
             (agreements::render_agreement_forms(&session, &context))
         }))
         (balance_chart(strings, &view))
@@ -200,10 +207,10 @@ pub(super) async fn account_page(
         (agreements::render(&session, &context))
         h2 { (strings.statement) }
         (period_form(strings, &account_param, &query))
-        @for error in &view.statement.faults { (layout::render_message(Severity::Error, &html! { p { (error) } })) }
+        @for error in &view.statement.faults { (layout::render_message(MessageSeverity::Error, &html! { p { (error) } })) }
         div #entries data-live=[refresh] { (entries) }
-        (documents::render_document_links(&statement_files(&session, &account_param, &query)))
-        @if let Some(next) = &view.next { p { (next_page(&session, &account_param, &query, next)) } }
+        (documents::render_document_links(&statement_download_links(&session, &account_param, &query)))
+        @if let Some(next) = &view.next { p { (render_next_page_link(&session, &account_param, &query, next)) } }
     };
     Ok(layout::render_page(&session, &format!("{} {}", strings.account, show::name(account.get())), &body)
         .into_response())
@@ -288,14 +295,14 @@ fn daily_closing_balances(
     (labels, values)
 }
 
-fn pay_forms(session: &Session, position: &Position, cash: &[(String, String)]) -> Markup {
+fn render_payment_forms(session: &Session, position: &Position, cash: &[(String, String)]) -> Markup {
     let strings = &session.messages().staff;
     let (account, ledger) = (format_id(position.account.id.get()), position.account.ledger.get());
     let is_internal = !position.account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
     html! {
         details name="act" {
             summary { (strings.pay) }
-            (pay_form(session, &account, ledger, FormInput::default()))
+            (render_payment_form(session, &account, ledger, FormInput::default()))
         }
         @for direction in ["in", "out"] {
             @if !cash.is_empty() && !is_internal {
@@ -305,7 +312,7 @@ fn pay_forms(session: &Session, position: &Position, cash: &[(String, String)]) 
                 }
             }
         }
-        @if standing::may_create(session) {
+        @if standing::may_create_standing_instructions(session) {
             details name="act" {
                 summary { (session.messages().people.standing_new) }
                 (standing::render_standing_order_form(session, &account, ledger, FormInput::default()))
@@ -313,7 +320,7 @@ fn pay_forms(session: &Session, position: &Position, cash: &[(String, String)]) 
         }
         details name="act" {
             summary { (strings.reserve) }
-            (reserve_form(session, &account, ledger, FormInput::default()))
+            (render_reserve_funds_form(session, &account, ledger, FormInput::default()))
         }
     }
 }
@@ -347,7 +354,7 @@ fn render_reservations(session: &Session, view: &AccountView) -> Markup {
             side(|transfer| transfer.credit_account_id).unwrap_or_default(),
             html! { (unsigned_money(view.position.account.ledger.get(), pending.amount.get())) },
             html! { (until) },
-            super::payment_forms::reservation_forms(session, &format_id(pending.id.get())),
+            super::payment_forms::render_post_and_void_forms(session, &format_id(pending.id.get())),
         ]
     });
     html! { h2 { (strings.reservations) } (render_stacking_table(&columns, &rows.collect::<Vec<_>>())) }
@@ -364,7 +371,11 @@ fn period_form(strings: &Staff, account: &str, query: &PageQuery) -> Markup {
 }
 
 /// Returns the download links for the displayed period.
-fn statement_files(session: &Session, account: &str, query: &PageQuery) -> [(String, &'static str); 2] {
+fn statement_download_links(
+    session: &Session,
+    account: &str,
+    query: &PageQuery,
+) -> [(String, &'static str); 2] {
     let (from, to, strings) =
         (query_param(query, "from"), query_param(query, "to"), &session.messages().people);
     let file =
@@ -372,7 +383,7 @@ fn statement_files(session: &Session, account: &str, query: &PageQuery) -> [(Str
     [(file("pdf"), strings.statement_pdf), (file("csv"), strings.statement_csv)]
 }
 
-fn next_page(session: &Session, account: &str, query: &PageQuery, next: &str) -> Markup {
+fn render_next_page_link(session: &Session, account: &str, query: &PageQuery, next: &str) -> Markup {
     let (from, to) = (query_param(query, "from"), query_param(query, "to"));
     let to = format!("/console/accounts/{account}?from={from}&to={to}&after={next}");
     show::render_link(&to, session.messages().frame.next)

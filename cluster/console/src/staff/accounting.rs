@@ -8,7 +8,7 @@ mod vouchers;
 use super::show;
 use crate::bank_settings::BankSettings;
 use crate::i18n::MessageCatalog;
-use crate::layout::{self, Severity};
+use crate::layout::{self, MessageSeverity};
 use crate::route::{get, post};
 use crate::session::ConsoleState;
 use axum::Router;
@@ -19,8 +19,8 @@ use std::sync::Arc;
 
 pub(super) fn routes() -> Router<ConsoleState> {
     Router::new()
-        .route("/console/balance-sheet", get(statements::balance_sheet))
-        .route("/console/income-statement", get(statements::income_statement))
+        .route("/console/balance-sheet", get(statements::balance_sheet_page))
+        .route("/console/income-statement", get(statements::income_statement_page))
         .route("/console/journal", get(statements::journal_page))
         .route("/console/vouchers", get(vouchers::vouchers_page).merge(post(vouchers::post_voucher)))
         .route("/console/vouchers/{voucher}/reverse", post(vouchers::reverse_voucher))
@@ -30,12 +30,14 @@ pub(super) fn routes() -> Router<ConsoleState> {
 fn chart_of_accounts_or_notice() -> Result<Arc<Chart>, Markup> {
     BankSettings::current().chart.clone().ok_or_else(|| {
         let notice = html! { p { (MessageCatalog::current().reports.no_chart) } };
-        html! { (layout::render_message(Severity::Warning, &notice)) (show::settings_errors()) }
+        html! { (layout::render_message(MessageSeverity::Warning, &notice)) (show::render_settings_errors()) }
     })
 }
 
 /// Separates a failed request to the ledger from a report that cannot be produced, whose reason the page shows.
-fn split_error<T>(result: Result<T, AccountingError>) -> Result<Result<T, AccountingError>, ConnectionError> {
+fn separate_connection_error<T>(
+    result: Result<T, AccountingError>,
+) -> Result<Result<T, AccountingError>, ConnectionError> {
     match result {
         Err(AccountingError::Books(error)) => Err(error),
         other => Ok(other),
@@ -43,11 +45,11 @@ fn split_error<T>(result: Result<T, AccountingError>) -> Result<Result<T, Accoun
 }
 
 /// Renders the reason why a report cannot be produced.
-fn report_error(error: &AccountingError) -> Markup {
+fn render_accounting_error(error: &AccountingError) -> Markup {
     let language = MessageCatalog::current().language;
     let text = match error {
         AccountingError::Rejected { message, .. } => message.render(language, str::to_owned),
         AccountingError::Books(_) | AccountingError::Corrupt(_) => error.to_string(),
     };
-    layout::render_message(Severity::Error, &html! { p role="alert" { (text) } })
+    layout::render_message(MessageSeverity::Error, &html! { p role="alert" { (text) } })
 }

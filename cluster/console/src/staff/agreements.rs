@@ -5,7 +5,7 @@ use super::forms::{
     self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
-use super::show::{self, path_id};
+use super::show::{self, parse_path_id};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
@@ -49,7 +49,7 @@ impl AccountAgreements {
         minor.saturating_sub(held.fold(0, u128::saturating_add))
     }
 
-    fn is_earning(&self) -> bool {
+    fn is_earning_interest(&self) -> bool {
         self.deposit.as_ref().is_some_and(|deposit| deposit.closed_on.is_none())
     }
 }
@@ -117,8 +117,8 @@ impl AgreementForm {
         let (may_open, may_lend) =
             (session.has_permission(Permission::OpenAccounts), session.has_permission(Permission::Lend));
         match self {
-            Self::OpenDeposit => may_open && !agreed.is_earning(),
-            Self::CloseDeposit => may_open && agreed.is_earning(),
+            Self::OpenDeposit => may_open && !agreed.is_earning_interest(),
+            Self::CloseDeposit => may_open && agreed.is_earning_interest(),
             Self::Limit | Self::Rule | Self::Hold => may_lend,
             Self::EndRule => may_lend && agreed.purpose.rule.is_some(),
             // This form is shown next to each hold instead.
@@ -159,7 +159,7 @@ fn render_agreement_form(
             p.quiet { (strings.change_limit_help) }
             (input.render_required_field(strings.limit, "limit", amount, &format_input(context.ledger, context.limit)))
         },
-        AgreementForm::Rule => rule_fields(strings, context, input),
+        AgreementForm::Rule => render_spending_rule_fields(strings, context, input),
         AgreementForm::EndRule => html! { p.quiet { (strings.end_rule_help) } },
         AgreementForm::Hold => html! {
             p.quiet { (strings.hold_help) }
@@ -187,7 +187,11 @@ fn form_action_url(account: &str, kind: AgreementForm) -> String {
 }
 
 /// Renders the fields of a spending rule, prefilled with its current values.
-fn rule_fields(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'_>) -> Markup {
+fn render_spending_rule_fields(
+    strings: &Staff,
+    context: &AccountContext<'_>,
+    input: FormInput<'_>,
+) -> Markup {
     let rule = context.agreed.purpose.rule.as_ref();
     let sum = |getter: fn(&RuleResponse) -> Option<fen_workflows::loan::MinorUnits<u128>>| {
         let minor = rule.and_then(getter).map(|minor| minor.0);
@@ -219,7 +223,7 @@ pub(super) fn render(session: &Session, context: &AccountContext<'_>) -> Markup 
     let (strings, purpose) = (&session.messages().staff, &context.agreed.purpose);
     html! {
         @if let Some(deposit) = &context.agreed.deposit { (render_deposit(strings, context.ledger, deposit)) }
-        @if let Some(rule) = &purpose.rule { (render_rule(strings, context.ledger, rule)) }
+        @if let Some(rule) = &purpose.rule { (render_spending_rule(strings, context.ledger, rule)) }
         @if !purpose.holds.is_empty() { (render_holds(session, context, &purpose.holds)) }
     }
 }
@@ -251,7 +255,7 @@ fn render_deposit(strings: &Staff, ledger: u32, deposit: &DepositResponse) -> Ma
     }
 }
 
-fn render_rule(strings: &Staff, ledger: u32, rule: &RuleResponse) -> Markup {
+fn render_spending_rule(strings: &Staff, ledger: u32, rule: &RuleResponse) -> Markup {
     let maximum = |name: &'static str, minor: Option<fen_workflows::loan::MinorUnits<u128>>| {
         minor.map(|minor| (name, html! { (unsigned_money(ledger, minor.0)) }))
     };
@@ -401,7 +405,7 @@ impl AgreementRequest {
         };
         let mut on = self.parse_optional_date("on")?;
         if on.is_none() && self.kind == AgreementForm::OpenDeposit {
-            on = initial_date(connection)?;
+            on = today_if_no_business_date(connection)?;
         }
         Ok(order::change_agreement(connection, self.account, on, action)?)
     }
@@ -460,7 +464,7 @@ async fn term_lock_warnings(posted: &PostedForm, number: u128) -> Result<Vec<Mar
 }
 
 /// Returns today's date if the bank has no business date yet.
-fn initial_date(connection: &dyn Connection) -> Result<Option<Day>, ConnectionError> {
+fn today_if_no_business_date(connection: &dyn Connection) -> Result<Option<Day>, ConnectionError> {
     Ok(connection
         .day_end_status()?
         .business_date
@@ -477,7 +481,12 @@ pub(super) fn open_deposit(
     let product_id = fen_json::parse_id(product)
         .map_err(|reason| FormError::for_field("product_id", reason.to_string()))?;
     let action = AgreementAction::OpenDeposit { product_id, renews: false };
-    check_outcome(order::change_agreement(connection, account, initial_date(connection)?, action)?)?;
+    check_outcome(order::change_agreement(
+        connection,
+        account,
+        today_if_no_business_date(connection)?,
+        action,
+    )?)?;
     Ok(())
 }
 
@@ -487,13 +496,16 @@ pub(super) async fn handle_agreement_form(
     posted: PostedForm,
 ) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
-    let chosen =
-        AgreementForm::ALL.into_iter().find(|kind| kind.name() == form_name).ok_or_else(Error::no_page)?;
+    let chosen = AgreementForm::ALL
+        .into_iter()
+        .find(|kind| kind.name() == form_name)
+        .ok_or_else(Error::page_not_found)?;
     let fields = FORM_FIELD_NAMES.iter().map(|name| (*name, posted.field_text(name).to_owned())).collect();
-    let request = AgreementRequest { kind: chosen, account: path_id(&account)?, form: posted.id()?, fields };
+    let request =
+        AgreementRequest { kind: chosen, account: parse_path_id(&account)?, form: posted.id()?, fields };
     let number = request.account;
     let back = format!("/console/accounts/{}", format_id(number));
-    if let Some(page) = posted.already_processed(&back)? {
+    if let Some(page) = posted.response_if_already_processed(&back)? {
         return Ok(page);
     }
     if chosen == AgreementForm::OpenDeposit && !forms::is_confirmed(&posted) {
@@ -501,11 +513,13 @@ pub(super) async fn handle_agreement_form(
         let summary = if warnings.is_empty() {
             html! {}
         } else {
-            show::account_summary(session, number).await
+            show::render_holder_and_balance(session, number).await
         };
-        if let Some(confirmation) =
-            forms::confirm_first(&posted, (&form_action_url(&account, chosen), &back), (&summary, &warnings))
-        {
+        if let Some(confirmation) = forms::confirmation_page_if_needed(
+            &posted,
+            (&form_action_url(&account, chosen), &back),
+            (&summary, &warnings),
+        ) {
             return Ok(confirmation);
         }
     }
@@ -528,7 +542,7 @@ pub(super) async fn handle_agreement_form(
             let context =
                 AccountContext { account: &account, ledger, limit, agreed: &agreed, products: &products };
             let form = html! {
-                (show::account_summary(session, number).await)
+                (show::render_holder_and_balance(session, number).await)
                 (render_agreement_form(session, &context, chosen, FormInput::from_rejected_form(&posted, &error)))
             };
             Ok(render_rejected_form_page(session, chosen.title(strings), &back, &error, &form))

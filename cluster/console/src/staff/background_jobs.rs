@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::runtime::Handle;
 
 /// The maximum number of submitted uploads that are remembered.
-const SUBMITTED_MAX: usize = 256;
+const REMEMBERED_UPLOADS_MAX: usize = 256;
 
 /// The state of a job: running, or stopped with a reason.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -56,7 +56,7 @@ impl SubmittedUploads {
     }
 
     pub(super) fn insert(&mut self, upload: u128, entry: BatchEntry) {
-        if self.0.len() >= SUBMITTED_MAX {
+        if self.0.len() >= REMEMBERED_UPLOADS_MAX {
             // Upload ids increase with time.
             self.0.pop_first();
         }
@@ -70,7 +70,7 @@ fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Takes the lock that is held while a file is registered. A process has one draft in the payment file
 /// directory, whichever listener or API submits the file.
-pub(super) fn lock_draft() -> MutexGuard<'static, ()> {
+pub(super) fn lock_file_registration() -> MutexGuard<'static, ()> {
     static DRAFT: Mutex<()> = Mutex::new(());
     lock_ignoring_poison(&DRAFT)
 }
@@ -90,7 +90,7 @@ impl BackgroundJobs {
     }
 
     /// Returns this process's job state for a file: running, or why it stopped.
-    pub(super) fn file_state(&self, key: u128) -> Option<JobState> {
+    pub(super) fn file_job_state(&self, key: u128) -> Option<JobState> {
         lock_ignoring_poison(&self.0.files).get(&key).cloned()
     }
 
@@ -100,7 +100,7 @@ impl BackgroundJobs {
     }
 
     /// Executes the due items of a file, unless a job for it is already running.
-    pub(super) fn execute_file(&self, session: &Session, directory: PathBuf, entry: BatchEntry) {
+    pub(super) fn start_file_job(&self, session: &Session, directory: PathBuf, entry: BatchEntry) {
         let (connection, jobs, key) = (sequential_connection(session), self.clone(), entry.file.key);
         let (sums, user) = (session.sums.clone(), session.principal.clone());
         if lock_ignoring_poison(&self.0.files).insert(key, JobState::Running) == Some(JobState::Running) {
@@ -119,7 +119,7 @@ impl BackgroundJobs {
     }
 
     /// Closes all days through `through`. Returns `false` if a day-end job is already running.
-    pub(super) fn close_days(
+    pub(super) fn start_day_end_job(
         &self,
         session: &Session,
         directory: PathBuf,

@@ -14,7 +14,7 @@ use maud::{Markup, html};
 use std::time::Duration;
 
 /// The maximum number of the bank's own accounts that are offered, oldest first.
-const OFFERED_MAX: u32 = 200;
+const INTERNAL_ACCOUNT_CHOICES_MAX: u32 = 200;
 
 /// How long the list is cached.
 const CACHE_TTL: Duration = Duration::from_mins(5);
@@ -24,7 +24,7 @@ const CACHE_TTL: Duration = Duration::from_mins(5);
 fn internal_accounts(connection: &dyn Connection) -> Result<Vec<Account>, ConnectionError> {
     let search = AccountSearch {
         flags_without: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
-        limit: OFFERED_MAX,
+        limit: INTERNAL_ACCOUNT_CHOICES_MAX,
         direction: Direction::OldestFirst,
         ..AccountSearch::default()
     };

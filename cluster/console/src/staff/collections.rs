@@ -18,13 +18,13 @@ pub(super) fn routes() -> Router<ConsoleState> {
             "/console/collections",
             get(work_list::work_list_page).merge(post(work_list::handle_reminder_form)),
         )
-        .route("/console/collections/letters.pdf", get(documents::reminder_letters))
+        .route("/console/collections/letters.pdf", get(documents::download_reminder_letters))
         .route("/console/collections/{loan}", get(case::case_page))
         .route("/console/collections/{loan}/{action}", post(case::submit))
 }
 
 /// Renders the state of a promise to pay as a badge.
-fn promise_state(promise: &PaymentPromise) -> Markup {
+fn promise_state_badge(promise: &PaymentPromise) -> Markup {
     let strings = &MessageCatalog::current().collections;
     let text = match promise.state.as_str() {
         "open" => strings.promise_open,

@@ -4,8 +4,8 @@ use super::forms::{
     self, ActionError, FormError, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
-use super::opening_form::open_form;
-use super::show::{self, path_id};
+use super::opening_form::render_account_opening_form;
+use super::show::{self, parse_path_id};
 use super::{agreements, deposit_products, details, lending, microfinance, products};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
@@ -27,9 +27,12 @@ use fen_workflows::order::{CommandOutcome, open_account, short_number};
 use maud::{Markup, html};
 
 /// A customer's accounts, and their loans with each loan's ledger.
-type CustomerAccounts = (Vec<Account>, Vec<(u32, LoanResponse)>);
+type AccountsAndLoans = (Vec<Account>, Vec<(u32, LoanResponse)>);
 
-fn load_accounts(connection: &dyn Connection, customer_id: u64) -> Result<CustomerAccounts, ConnectionError> {
+fn load_accounts_and_loans(
+    connection: &dyn Connection,
+    customer_id: u64,
+) -> Result<AccountsAndLoans, ConnectionError> {
     let accounts = customer::customer_accounts(connection, customer_id)?;
     let mut loans = Vec::new();
     for account in &accounts {
@@ -41,11 +44,15 @@ fn load_accounts(connection: &dyn Connection, customer_id: u64) -> Result<Custom
 
 pub(super) async fn customer_page(session: Session, Path(customer_id): Path<String>) -> PageResult {
     let strings = &session.messages().staff;
-    let customer_id = customer::customer_number(path_id(&customer_id)?);
+    let customer_id = customer::customer_number(parse_path_id(&customer_id)?);
     let (accounts, loans) =
-        session.query_ledger(move |connection| load_accounts(connection, customer_id)).await?;
-    let details =
-        session.query_customers(move |file| file.lookup_details(customer_id)).await.ok().flatten().flatten();
+        session.query_ledger(move |connection| load_accounts_and_loans(connection, customer_id)).await?;
+    let details = session
+        .query_customer_file(move |file| file.lookup_details(customer_id))
+        .await
+        .ok()
+        .flatten()
+        .flatten();
     if accounts.is_empty() && details.is_none() {
         return Err(Error::not_found(fill!(strings.no_customer, customer = customer_id)));
     }
@@ -55,8 +62,8 @@ pub(super) async fn customer_page(session: Session, Path(customer_id): Path<Stri
     } else {
         Vec::new()
     };
-    let opening = open_form(&session, Some(customer_id), FormInput::default()).await;
-    let microfinance = microfinance::customer_section(&session, &accounts).await;
+    let opening = render_account_opening_form(&session, Some(customer_id), FormInput::default()).await;
+    let microfinance = microfinance::render_customer_takings_loans(&session, &accounts).await;
     let account_choices = lending::account_choices(&accounts);
     let body = html! {
         (details::render(&session, customer_id, details.as_ref()))
@@ -113,14 +120,14 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
         vec![
             show::loan_link(number),
             show::product_link(&loan.product_id),
-            show::loan_status(loan),
+            show::loan_status_badge(loan),
             show::render_date_cell(
                 show::format_loan_price(loan).split([';', '；']).next().unwrap_or_default(),
             ),
             money(loan.drawn.0),
             money(loan.balances.principal.0),
             money(loan.overdue.total().0),
-            html! { @if let Some((due_on, amount)) = super::loan_view::next_due(loan) {
+            html! { @if let Some((due_on, amount)) = super::loan_view::next_due_date_and_amount(loan) {
                 (money(amount)) br; small.quiet { (fill!(strings.on_day, due_on)) }
             } },
         ]
@@ -194,7 +201,11 @@ impl AccountOpeningForm {
 
 /// Returns a warning for each customer who has the same identity number. `own_number` is the customer that this
 /// form opens, who exists already if the form is submitted twice.
-async fn identity_warnings(session: &Session, details: &CustomerDetails, own_number: u64) -> Vec<Markup> {
+async fn duplicate_identity_warnings(
+    session: &Session,
+    details: &CustomerDetails,
+    own_number: u64,
+) -> Vec<Markup> {
     const MATCHES_MAX: usize = 10;
     let plain = |text: &str| {
         text.chars().filter(|character| character.is_alphanumeric()).collect::<String>().to_lowercase()
@@ -205,7 +216,7 @@ async fn identity_warnings(session: &Session, details: &CustomerDetails, own_num
     }
     let query = identity.clone();
     let found =
-        session.query_customers(move |file| file.find_by_name(&query, MATCHES_MAX)).await.ok().flatten();
+        session.query_customer_file(move |file| file.find_by_name(&query, MATCHES_MAX)).await.ok().flatten();
     let duplicates = found.into_iter().flatten().filter(|found| {
         let mut numbers = found.details.get(DetailField::Identity).split([',', ';']);
         found.customer != own_number && numbers.any(|number| plain(number) == identity)
@@ -235,12 +246,17 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
     let needs_details = customer.is_none() && session.customers.is_some() && may_open;
     let customer_details = if needs_details { details::parse_details(&posted).map(Some) } else { Ok(None) };
     if let Ok(Some(details)) = &customer_details {
-        let warnings =
-            identity_warnings(session, details, customer::customer_number(short_number(opening.form))).await;
+        let warnings = duplicate_identity_warnings(
+            session,
+            details,
+            customer::customer_number(short_number(opening.form)),
+        )
+        .await;
         let summary =
             html! { p { (details.get(DetailField::Name)) ", " (details.get(DetailField::Identity)) } };
         let pages = ("/console/accounts", "/console/customers");
-        if let Some(confirmation) = forms::confirm_first(&posted, pages, (&summary, &warnings)) {
+        if let Some(confirmation) = forms::confirmation_page_if_needed(&posted, pages, (&summary, &warnings))
+        {
             return Ok(confirmation);
         }
     }
@@ -262,7 +278,12 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
             Ok(redirect_with_flash(session, &format!("/console/accounts/{}", format_id(number)), &strings))
         }
         Err(error) => {
-            let form = open_form(session, customer, FormInput::from_rejected_form(&posted, &error)).await;
+            let form = render_account_opening_form(
+                session,
+                customer,
+                FormInput::from_rejected_form(&posted, &error),
+            )
+            .await;
             let back = customer
                 .map_or("/console/customers".to_owned(), |customer| format!("/console/customers/{customer}"));
             Ok(render_rejected_form_page(session, strings.open_account, &back, &error, &form))

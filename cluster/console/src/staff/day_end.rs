@@ -6,7 +6,7 @@ use super::forms::{self, FormError, PageResult, render_rejected_form_page};
 use super::show;
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
-use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::Extension;
@@ -77,7 +77,7 @@ fn render_day_end_preview(session: &Session, today: Option<BusinessDate>, files:
             li { (strings.day_end_files) }
         }
         @if unreleased > 0 {
-            (layout::render_message(Severity::Warning, &html! { p { (fill!(strings.files_unapproved, unreleased)) } }))
+            (layout::render_message(MessageSeverity::Warning, &html! { p { (fill!(strings.files_unapproved, unreleased)) } }))
         }
         @if !due.is_empty() && session.has_permission(Permission::ReadFiles) {
             h3 { (strings.files_due) } (files::render_files_table(session, &due))
@@ -111,15 +111,17 @@ fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
     );
     let (tone, message) = match (&closing.state, progress.rejection) {
         (Some(JobState::Running), _) if today.is_empty() => {
-            (Severity::Warning, fill!(strings.day_end_started, date = through))
+            (MessageSeverity::Warning, fill!(strings.day_end_started, date = through))
         }
-        (Some(JobState::Running), _) => (Severity::Warning, fill!(strings.closing, through, today)),
+        (Some(JobState::Running), _) => (MessageSeverity::Warning, fill!(strings.closing, through, today)),
         (Some(JobState::Stopped(reason)), _) => {
-            (Severity::Error, format!("{} {reason}", strings.day_end_stopped))
+            (MessageSeverity::Error, format!("{} {reason}", strings.day_end_stopped))
         }
-        (None, Some(status)) => (Severity::Error, crate::i18n::rejection_field_and_message(status.name()).1),
+        (None, Some(status)) => {
+            (MessageSeverity::Error, crate::i18n::rejection_field_and_message(status.name()).1)
+        }
         (None, None) => {
-            (Severity::Success, fill!(strings.closed_days, through, loans = count(progress.loans)))
+            (MessageSeverity::Success, fill!(strings.closed_days, through, loans = count(progress.loans)))
         }
     };
     let columns = [TableColumn::Text(strings.file), TableColumn::Text(strings.audit_reason)];
@@ -160,7 +162,7 @@ pub(super) async fn close(Extension(jobs): Extension<BackgroundJobs>, posted: Po
     let directory = files::files_directory(session)?;
     let rules = files::load_rules(&directory, "");
     let rules = rules.map_err(|error| Error::bad_request(error.message))?;
-    let message = if jobs.close_days(session, directory, rules, through) {
+    let message = if jobs.start_day_end_job(session, directory, rules, through) {
         strings.day_end_started
     } else {
         strings.day_end_running

@@ -10,7 +10,7 @@ use fen_terms::shown::{currency, decimal};
 use serde_json::Value;
 
 /// The maximum number of products in a selection list. With more, the user enters the id.
-const CHOICES_MAX: usize = 50;
+const PRODUCT_CHOICES_MAX: usize = 50;
 
 fn load_deposit_products(
     connection: &dyn Connection,
@@ -61,7 +61,7 @@ pub(super) fn deposit_product_choices(
 ) -> Vec<(String, String)> {
     let offered: Vec<&DepositProductResponse> =
         products.iter().filter(|product| ledger.is_none_or(|ledger| product.ledger == ledger)).collect();
-    if !(1..=CHOICES_MAX).contains(&offered.len()) {
+    if !(1..=PRODUCT_CHOICES_MAX).contains(&offered.len()) {
         return Vec::new();
     }
     let settings = BankSettings::current();
@@ -69,7 +69,7 @@ pub(super) fn deposit_product_choices(
         let term = format_fixed_term(product)
             .unwrap_or_else(|| MessageCatalog::current().people.any_time.to_owned());
         let parts = [currency(product.ledger), format_rate_range(&product.terms), term];
-        let name = settings.deposit_product(&product.product_id).unwrap_or(&product.product_id);
+        let name = settings.deposit_product_name(&product.product_id).unwrap_or(&product.product_id);
         (product.product_id.clone(), format!("{name}: {}", parts.join(", ")))
     };
     std::iter::once((String::new(), empty_label.to_owned())).chain(offered.iter().map(line)).collect()

@@ -1,7 +1,7 @@
 //! Displays, changes and erases a customer's details in the customer file.
 
 use super::forms::{FieldKind, FormError, FormInput, PageResult, render_rejected_form_page};
-use super::show::path_id;
+use super::show::parse_path_id;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, People, fill};
 use crate::layout;
@@ -62,7 +62,7 @@ pub(super) async fn save(
     details: CustomerDetails,
 ) -> Result<&'static str, Error> {
     let missing =
-        session.query_customers(move |file| file.upsert_customers(vec![(customer, details)])).await?;
+        session.query_customer_file(move |file| file.upsert_customers(vec![(customer, details)])).await?;
     let is_replicated = missing.is_none_or(|missing| missing.is_empty());
     Ok(if is_replicated { "" } else { session.messages().people.not_yet_replicated })
 }
@@ -87,7 +87,7 @@ pub(super) fn render(session: &Session, customer: u64, details: Option<&Customer
                     (render_details_form(session, customer, details.unwrap_or(&empty), FormInput::default()))
                 }
                 @if details.is_some() && session.has_permission(Permission::Lend) {
-                    details name="act" { summary { (strings.erase) } (erase_form(session, customer)) }
+                    details name="act" { summary { (strings.erase) } (render_erase_customer_form(session, customer)) }
                 }
             }))
         }
@@ -105,7 +105,7 @@ fn render_details_form(
     layout::render_post_form(session, &format!("/console/customers/{customer}/details"), &body)
 }
 
-fn erase_form(session: &Session, customer: u64) -> Markup {
+fn render_erase_customer_form(session: &Session, customer: u64) -> Markup {
     let strings = &session.messages().people;
     let body = html! { p { (strings.erase_help) } button.grave { (strings.erase_confirm) } };
     layout::render_post_form(session, &format!("/console/customers/{customer}/erase"), &body)
@@ -116,9 +116,9 @@ pub(super) async fn update_customer_details(
     posted: PostedForm,
 ) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().people);
-    let customer = customer::customer_number(path_id(&customer_param)?);
+    let customer = customer::customer_number(parse_path_id(&customer_param)?);
     let back = format!("/console/customers/{customer}");
-    if let Some(page) = posted.already_processed(&back)? {
+    if let Some(page) = posted.response_if_already_processed(&back)? {
         return Ok(page);
     }
     match parse_details(&posted) {
@@ -146,9 +146,9 @@ pub(super) async fn update_customer_details(
 /// Erases a customer who has no remaining balances or loans at the bank.
 pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().people);
-    let number = customer::customer_number(path_id(&customer_param)?);
+    let number = customer::customer_number(parse_path_id(&customer_param)?);
     let back = format!("/console/customers/{number}");
-    if let Some(page) = posted.already_processed(&back)? {
+    if let Some(page) = posted.response_if_already_processed(&back)? {
         return Ok(page);
     }
     let unsettled = session
@@ -161,7 +161,7 @@ pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: P
         .await?;
     let reason = match unsettled {
         None => {
-            session.query_customers(move |file| file.erase(number)).await?;
+            session.query_customer_file(move |file| file.erase(number)).await?;
             posted.mark_processed();
             return Ok(redirect_with_flash(session, &back, &fill!(strings.erased, customer = number)));
         }

@@ -2,7 +2,7 @@
 //! language.
 
 use super::forms::PageResult;
-use super::show::{PageQuery, path_id, query_param};
+use super::show::{PageQuery, parse_path_id, query_param};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::session::Session;
@@ -12,7 +12,8 @@ use axum::response::{IntoResponse, Response};
 use fen_access::role::Permission;
 use fen_book::{AccountId, TransferId};
 use fen_paper::{
-    CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts, StatementDays,
+    CustomerDocument, DocumentError, DocumentFormat, DocumentSettings, DocumentSource, Fonts,
+    StatementDateRange,
 };
 use fen_terms::Day;
 use maud::Markup;
@@ -22,7 +23,7 @@ pub(super) fn render_document_links(documents: &[(String, &str)]) -> Markup {
     crate::components::render_toolbar(documents)
 }
 
-fn page_error(cause: DocumentError) -> Error {
+fn document_error_to_page_error(cause: DocumentError) -> Error {
     match cause {
         DocumentError::Ledger(page_error) => page_error.into(),
         DocumentError::NotFound(message) => Error::not_found(String::from(message)),
@@ -80,7 +81,7 @@ async fn download_documents(
         };
         Ok(write())
     });
-    let (name, bytes) = written.await?.map_err(page_error)?;
+    let (name, bytes) = written.await?.map_err(document_error_to_page_error)?;
     // The pages' security policy would stop some browsers from displaying a PDF inline, so it is sent as a
     // download.
     let headers = [
@@ -93,12 +94,12 @@ async fn download_documents(
 
 /// Splits a file name into its stem, such as `schedule`, and its format.
 fn parse_file_name(file: &str) -> Result<(&str, DocumentFormat), Error> {
-    let (name, extension) = file.split_once('.').ok_or_else(Error::no_page)?;
-    Ok((name, DocumentFormat::from_extension(extension).ok_or_else(Error::no_page)?))
+    let (name, extension) = file.split_once('.').ok_or_else(Error::page_not_found)?;
+    Ok((name, DocumentFormat::from_extension(extension).ok_or_else(Error::page_not_found)?))
 }
 
 /// Returns the requested date range, which is unbounded by default.
-fn parse_date_range(query: &PageQuery) -> Result<StatementDays, Error> {
+fn parse_date_range(query: &PageQuery) -> Result<StatementDateRange, Error> {
     let day = |name| match query_param(query, name) {
         "" => Ok(None),
         text => Day::parse(text)
@@ -109,26 +110,26 @@ fn parse_date_range(query: &PageQuery) -> Result<StatementDays, Error> {
 }
 
 /// Serves `statement.pdf` or `statement.csv`.
-pub(super) async fn account_document(
+pub(super) async fn download_account_statement(
     session: Session,
     Path((account, file)): Path<(String, String)>,
     query: PageQuery,
 ) -> PageResult {
-    let (account, days) = (AccountId::new(path_id(&account)?), parse_date_range(&query)?);
+    let (account, days) = (AccountId::new(parse_path_id(&account)?), parse_date_range(&query)?);
     match parse_file_name(&file)? {
         ("statement", format) => {
             download_document(&session, format, move |source| source.build_statement(account, days)).await
         }
-        _ => Err(Error::no_page()),
+        _ => Err(Error::page_not_found()),
     }
 }
 
 /// Serves `schedule.pdf`, `schedule.csv` or `reminder.pdf`.
-pub(super) async fn loan_document(
+pub(super) async fn download_loan_document(
     session: Session,
     Path((loan, file)): Path<(String, String)>,
 ) -> PageResult {
-    let loan = path_id(&loan)?;
+    let loan = parse_path_id(&loan)?;
     match parse_file_name(&file)? {
         ("schedule", format) => {
             download_document(&session, format, move |source| source.build_schedule(loan)).await
@@ -136,13 +137,14 @@ pub(super) async fn loan_document(
         ("reminder", format) => {
             download_document(&session, format, move |source| source.build_reminder(loan)).await
         }
-        _ => Err(Error::no_page()),
+        _ => Err(Error::page_not_found()),
     }
 }
 
 /// Serves the reminder letters of several loans as one PDF. It leaves out loans that are no longer past due.
-pub(super) async fn reminder_letters(session: Session, query: PageQuery) -> PageResult {
-    let loans: Vec<u128> = query_param(&query, "loans").split(',').map(path_id).collect::<Result<_, _>>()?;
+pub(super) async fn download_reminder_letters(session: Session, query: PageQuery) -> PageResult {
+    let loans: Vec<u128> =
+        query_param(&query, "loans").split(',').map(parse_path_id).collect::<Result<_, _>>()?;
     if loans.len() > LETTERS_MAX {
         let limit = fill!(session.messages().collections.select_loans, loans_max = LETTERS_MAX);
         return Err(Error::bad_request(limit));
@@ -163,6 +165,6 @@ pub(super) async fn reminder_letters(session: Session, query: PageQuery) -> Page
 }
 
 pub(super) async fn download_receipt(session: Session, Path(payment): Path<String>) -> PageResult {
-    let payment = TransferId::new(path_id(&payment)?);
+    let payment = TransferId::new(parse_path_id(&payment)?);
     download_document(&session, DocumentFormat::Pdf, move |source| source.build_receipt(payment)).await
 }

@@ -11,13 +11,13 @@ mod templates;
 
 pub(super) use templates::download_template;
 
-use super::background_jobs::{BackgroundJobs, JobState, lock_draft};
+use super::background_jobs::{BackgroundJobs, JobState, lock_file_registration};
 use super::forms::{FormError, PageResult, render_rejected_form_page};
 use super::show;
 use crate::error::Error;
 use crate::host::Host;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, Severity, TableColumn, render_key_metrics};
+use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::Extension;
@@ -74,11 +74,11 @@ pub(super) async fn with_payment_files<T: Send + 'static>(
 }
 
 /// Converts a payment file error to the error that the page displays.
-fn page_error(page_error: &PaymentFilesError) -> Error {
+fn file_error_to_page_error(page_error: &PaymentFilesError) -> Error {
     match page_error {
         PaymentFilesError::Unknown => Error::not_found(page_error.to_string()),
         PaymentFilesError::Books(_) | PaymentFilesError::Stopped(_) => {
-            Error::unreachable(page_error.to_string())
+            Error::service_unavailable(page_error.to_string())
         }
         PaymentFilesError::Store(_) | PaymentFilesError::Repeats(_) | PaymentFilesError::Write(_) => {
             Error::bad_request(page_error.to_string())
@@ -113,7 +113,7 @@ pub(super) async fn counterparties_and_purposes(
     // Manual payments store their purpose in the customer file. If the lookup fails, the statement has less
     // detail but is still correct.
     let payments: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
-    let manual_purposes = session.query_customers(move |file| file.lookup_payment_purposes(&payments));
+    let manual_purposes = session.query_customer_file(move |file| file.lookup_payment_purposes(&payments));
     let (file_purposes, manual_purposes) = tokio::join!(file_purposes, manual_purposes);
     let (file_purposes, manual_purposes) =
         (file_purposes?, manual_purposes.ok().flatten().unwrap_or_default());
@@ -159,13 +159,13 @@ pub(super) async fn files_page(session: Session) -> PageResult {
     let mut entries = entries;
     entries.sort_by_key(|entry| std::cmp::Reverse(entry.submitted_at));
     let body = html! {
-        @if session.has_permission(Permission::SubmitFiles) && session.host.files_directory().is_some() { (upload_form(&session)) }
+        @if session.has_permission(Permission::SubmitFiles) && session.host.files_directory().is_some() { (render_upload_form(&session)) }
         div #files data-live { (render_files_table(&session, &entries)) }
     };
     Ok(layout::render_page(&session, strings.files, &body).into_response())
 }
 
-pub(super) fn upload_form(session: &Session) -> Markup {
+pub(super) fn render_upload_form(session: &Session) -> Markup {
     let strings = &session.messages().staff;
     let rules =
         session.host.files_directory().map(|directory| rule_set_choices(&directory)).unwrap_or_default();
@@ -178,7 +178,7 @@ pub(super) fn upload_form(session: &Session) -> Markup {
     html! {
         p.quiet { (strings.files_help) }
         (templates::render_template_links(session))
-        (layout::form_with_files(session, "/console/files/check", &fields))
+        (layout::render_multipart_form(session, "/console/files/check", &fields))
     }
 }
 
@@ -256,7 +256,7 @@ pub(super) async fn check_uploaded_file(posted: PostedForm) -> PageResult {
             strings.file_rejected,
             "/console/files",
             error,
-            &upload_form(session),
+            &render_upload_form(session),
         ))
     };
     let Some(upload) = posted.uploaded_file("file") else {
@@ -309,7 +309,7 @@ pub(super) fn acting_user(posted: &PostedForm) -> String {
 }
 
 /// Renders a name field if no named user is logged in.
-pub(super) fn user_field(session: &Session) -> Markup {
+pub(super) fn render_name_field_if_anonymous(session: &Session) -> Markup {
     html! {
         @if session.principal.is_empty() { (layout::render_required_field(session.messages().staff.your_name, "by", "text", "")) }
     }
@@ -325,7 +325,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
             strings.file_rejected,
             "/console/files",
             &FormError::for_field("file", message),
-            &upload_form(session),
+            &render_upload_form(session),
         ))
     };
     let upload_expired = |_| Error::bad_request(strings.upload_gone);
@@ -352,7 +352,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
             return Ok(None);
         }
         let id = Some(id.as_str()).filter(|id| !id.is_empty());
-        let _draft = lock_draft();
+        let _draft = lock_file_registration();
         let entered = payment_files
             .submit_with_findings(&path, &rules, (&by, id), on_repeats)
             .map(|entered| entered.entry);
@@ -388,7 +388,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
         return Ok(redirect_with_flash(session, &format!("/console/files/{key:x}"), &notice));
     }
     if is_ready {
-        jobs.execute_file(session, directory, entry);
+        jobs.start_file_job(session, directory, entry);
     }
     Ok(redirect_with_flash(session, &format!("/console/files/{key:x}"), &notice))
 }
@@ -432,9 +432,9 @@ pub(super) async fn file_page(
     let strings = &session.messages().staff;
     // Read this before querying the ledger, so that a job reported as finished is also finished in the
     // displayed values.
-    let job_state = jobs.file_state(parse_file_key(&file_param)?);
+    let job_state = jobs.file_job_state(parse_file_key(&file_param)?);
     let entry = find_file_entry(&session, &file_param).await?;
-    let parties = parties_to_approve(&session, &entry).await?;
+    let parties = render_parties_for_approval(&session, &entry).await?;
     let (file, progress) = (&entry.file, &entry.progress);
     let metrics = [
         (strings.state, html! { (status_text(strings, &entry)) }),
@@ -451,7 +451,7 @@ pub(super) async fn file_page(
         div #file data-live {
             (render_key_metrics(&metrics))
             @match &job_state {
-                Some(JobState::Stopped(cause)) => (layout::render_message(Severity::Error, &html! { p { (strings.was_stopped) " " (cause) } })),
+                Some(JobState::Stopped(cause)) => (layout::render_message(MessageSeverity::Error, &html! { p { (strings.was_stopped) " " (cause) } })),
                 Some(JobState::Running) => p.quiet { (strings.in_progress) },
                 None => {},
             }
@@ -477,7 +477,7 @@ pub(super) async fn file_page(
 }
 
 /// Renders a file's payers and payees if it awaits approval.
-async fn parties_to_approve(session: &Session, entry: &BatchEntry) -> Result<Markup, Error> {
+async fn render_parties_for_approval(session: &Session, entry: &BatchEntry) -> Result<Markup, Error> {
     // The file is stored locally, so the ledger does not check read permission for it.
     if entry.state != BatchState::AwaitsRelease || !session.has_permission(Permission::ReadFiles) {
         return Ok(html! {});
@@ -513,14 +513,14 @@ fn render_decision_forms(
     html! {
         @if awaits_approval && session.has_permission(Permission::ReleaseFiles) {
             @if is_own { p { (strings.own_file) } }
-            @else { (layout::render_post_form(session, &action("release"), &html! { (user_field(session)) button { (strings.approve_file) } })) }
+            @else { (layout::render_post_form(session, &action("release"), &html! { (render_name_field_if_anonymous(session)) button { (strings.approve_file) } })) }
         }
         @if is_open && !awaits_approval && job_state != Some(&JobState::Running) && session.has_permission(Permission::ReportFiles) {
             (layout::render_post_form(session, &action("go-on"), &html! { button.plain { (strings.resume) } }))
         }
         @if is_open && session.has_permission(Permission::SubmitFiles) {
             (layout::render_confirmable_action(strings.cancel_rest, &layout::render_post_form(session, &action("cancel"),
-                &html! { (user_field(session)) button.grave { (strings.cancel_rest) } })))
+                &html! { (render_name_field_if_anonymous(session)) button.grave { (strings.cancel_rest) } })))
         }
     }
 }
@@ -537,7 +537,7 @@ pub(super) async fn handle_file_decision(
         "release" => (Some(BatchOrder::Release { key, by }), strings.file_approved),
         "cancel" => (Some(BatchOrder::Cancel { key, by }), strings.file_cancelled),
         "go-on" => (None, strings.file_resumed),
-        _ => return Err(Error::no_page()),
+        _ => return Err(Error::page_not_found()),
     };
     let decided = with_payment_files(session, directory.clone(), move |payment_files| {
         let entry = match &order {
@@ -547,10 +547,10 @@ pub(super) async fn handle_file_decision(
         let is_local = payment_files.is_stored_locally(&entry);
         Ok((entry, is_local))
     });
-    let (entry, is_local) = decided.await?.map_err(|cause| page_error(&cause))?;
+    let (entry, is_local) = decided.await?.map_err(|cause| file_error_to_page_error(&cause))?;
     let message_id = entry.file.message_id.clone();
     if is_local {
-        jobs.execute_file(session, directory, entry);
+        jobs.start_file_job(session, directory, entry);
     }
     let notice = if is_local {
         fill!(notice, file = message_id)
@@ -560,7 +560,7 @@ pub(super) async fn handle_file_decision(
     Ok(redirect_with_flash(session, &format!("/console/files/{file_param}"), &notice))
 }
 
-pub(super) async fn status_report(
+pub(super) async fn download_status_report(
     session: Session,
     Path((file_param, name)): Path<(String, String)>,
 ) -> PageResult {
@@ -577,14 +577,14 @@ pub(super) async fn status_report(
         "answer.csv" => (ReportFormat::Csv, "text/csv; charset=utf-8"),
         "answer.ndjson" => (ReportFormat::Ndjson, "application/x-ndjson"),
         "answer.xml" => (ReportFormat::StatusReport, "application/xml"),
-        _ => return Err(Error::no_page()),
+        _ => return Err(Error::page_not_found()),
     };
     let file = format_id(entry.file.key);
     let written = with_payment_files(&session, files_directory(&session)?, move |payment_files| {
         payment_files.render_report(&entry, form)
     })
     .await?;
-    let bytes = written.map_err(|cause| page_error(&cause))?;
+    let bytes = written.map_err(|cause| file_error_to_page_error(&cause))?;
     let headers = [
         (header::CONTENT_TYPE, kind.to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{file}-{name}\"")),

@@ -3,7 +3,7 @@
 use super::show;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill, rejection_field_and_message};
-use crate::layout::{self, Severity};
+use crate::layout::{self, MessageSeverity};
 use crate::posted::PostedForm;
 use crate::session::Session;
 use axum::http::StatusCode;
@@ -130,7 +130,7 @@ pub(super) fn parse_optional_date(text: &str, field: &str) -> Result<Option<Day>
 }
 
 /// Parses a date that must be given.
-pub(super) fn required_day(text: &str, field: &str) -> Result<Day, FormError> {
+pub(super) fn parse_required_date(text: &str, field: &str) -> Result<Day, FormError> {
     parse_optional_date(text, field)?
         .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff.invalid_date))
 }
@@ -247,7 +247,7 @@ impl<'a> FormInput<'a> {
 
 /// Renders a confirmation page before an unusual action. Confirming resubmits all input. Returns `None` if
 /// there are no warnings or the user has already confirmed. `summary` describes the action.
-pub(super) fn confirm_first(
+pub(super) fn confirmation_page_if_needed(
     posted: &PostedForm,
     (action, back): (&str, &str),
     (summary, warnings): (&Markup, &[Markup]),
@@ -258,7 +258,7 @@ pub(super) fn confirm_first(
     let strings = &posted.session.messages().people;
     let body = html! {
         (summary)
-        (layout::render_message(Severity::Warning, &html! { div role="alert" { @for warning in warnings { p { (warning) } } } }))
+        (layout::render_message(MessageSeverity::Warning, &html! { div role="alert" { @for warning in warnings { p { (warning) } } } }))
         form method="post" action=(action) {
             @for (name, value) in posted.raw_fields() { input type="hidden" name=(name) value=(value); }
             input type="hidden" name="sure" value="yes";
@@ -284,7 +284,7 @@ pub(super) fn render_rejected_form_page(
 ) -> Response {
     let strings = &session.messages().staff;
     let body = html! {
-        (layout::render_message(Severity::Error, &html! { p role="alert" { b { (strings.not_done) } " " (error.message) } }))
+        (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { b { (strings.not_done) } " " (error.message) } }))
         (form)
         p { (show::render_link(back, strings.back)) }
     };

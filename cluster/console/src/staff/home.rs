@@ -6,8 +6,10 @@ use super::{files, period, portfolio};
 use crate::components::render_toolbar;
 use crate::error::Error;
 use crate::i18n::fill;
-use crate::jobs::BankJob;
-use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_message, render_stacking_table};
+use crate::jobs::StaffJobFunction;
+use crate::layout::{
+    self, MessageSeverity, TableColumn, render_key_metrics, render_message, render_stacking_table,
+};
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
 use axum::response::{IntoResponse, Redirect};
@@ -33,7 +35,7 @@ const LISTED_LOANS_MAX: usize = 50;
 
 pub(super) async fn home_page(session: Session, query: PageQuery) -> PageResult {
     let labels = session.messages();
-    let Some(job) = BankJob::requested_or_default(&session, query_param(&query, "as")) else {
+    let Some(job) = StaffJobFunction::requested_or_default(&session, query_param(&query, "as")) else {
         return Ok(layout::render_page(
             &session,
             labels.frame.home,
@@ -43,15 +45,15 @@ pub(super) async fn home_page(session: Session, query: PageQuery) -> PageResult 
     };
     let redirect = |page: &str| Ok(Redirect::to(page).into_response());
     let body = match job {
-        BankJob::Auditor => return redirect("/console/audit"),
-        BankJob::Supervisor => return redirect("/console/portfolio"),
-        BankJob::Operator => crate::operators::render_overview(&session).await?,
-        BankJob::Teller => render_teller_home(&session).await?,
-        BankJob::CreditOfficer => render_credit_home(&session).await?,
-        BankJob::Accountant => render_accounting_home(&session).await?,
-        BankJob::Files => payment_files(&session).await?,
+        StaffJobFunction::Auditor => return redirect("/console/audit"),
+        StaffJobFunction::Supervisor => return redirect("/console/portfolio"),
+        StaffJobFunction::Operator => crate::operators::render_overview(&session).await?,
+        StaffJobFunction::Teller => render_teller_home(&session).await?,
+        StaffJobFunction::CreditOfficer => render_credit_home(&session).await?,
+        StaffJobFunction::Accountant => render_accounting_home(&session).await?,
+        StaffJobFunction::Files => render_payment_files(&session).await?,
     };
-    let body = html! { (BankJob::render_switcher(&session, job)) (body) };
+    let body = html! { (StaffJobFunction::render_switcher(&session, job)) (body) };
     Ok(layout::render_page(&session, labels.frame.home, &body).into_response())
 }
 
@@ -60,7 +62,7 @@ async fn approvable_proposals(session: &Session) -> Result<Vec<ProposalView>, Er
     let Some(client) = session.cluster.as_ref().filter(|_| session.has_permission(Permission::View)) else {
         return Ok(Vec::new());
     };
-    let json_error = |error: serde_json::Error| Error::unreachable(error.to_string());
+    let json_error = |error: serde_json::Error| Error::service_unavailable(error.to_string());
     let reply =
         client.access(&serde_json::to_string(&AccessControlRequest::Proposals).map_err(json_error)?).await?;
     let AccessReply::Proposals(mut all) = serde_json::from_str(&reply).map_err(json_error)? else {
@@ -72,7 +74,7 @@ async fn approvable_proposals(session: &Session) -> Result<Vec<ProposalView>, Er
     Ok(all)
 }
 
-fn pending_approvals(session: &Session, proposals: &[ProposalView], files: usize) -> Markup {
+fn render_pending_approvals(session: &Session, proposals: &[ProposalView], files: usize) -> Markup {
     let labels = &session.messages().people;
     html! {
         h2 { (labels.awaiting_your_approval) }
@@ -101,13 +103,14 @@ async fn render_teller_home(session: &Session) -> Result<Markup, Error> {
     };
     let files = files.iter().filter(|entry| awaits_approval(entry)).count();
     let recent_customers = session.recent_customers.for_user(&session.principal);
-    let open_account_form = super::opening_form::open_form(session, None, FormInput::default()).await;
+    let open_account_form =
+        super::opening_form::render_account_opening_form(session, None, FormInput::default()).await;
     Ok(html! {
         form.first role="search" method="get" action="/console/search" {
             (FormInput::default().render_required_field(labels.find_customer, "q", FieldKind::Text, ""))
             button.plain { (session.messages().frame.search) }
         }
-        (pending_approvals(session, &pending, files))
+        (render_pending_approvals(session, &pending, files))
         h2 { (labels.recently_viewed) }
         @if recent_customers.is_empty() { p.quiet { (labels.none_viewed) } }
         ul.people { @for customer in recent_customers { li { (show::customer_link(customer)) } } }
@@ -122,7 +125,7 @@ async fn render_credit_home(session: &Session) -> Result<Markup, Error> {
         (portfolio::render_overdue_counts(session).await?, referred_applications(session).await);
     let watch_list_section = watch_list_section(session).await?;
     Ok(html! {
-        (pending_approvals(session, &pending, 0))
+        (render_pending_approvals(session, &pending, 0))
         @if !applications.is_empty() { h2 { (labels.applications) } (applications_table(session, &applications)) }
         h2 { (labels.overdue_loans) }
         (overdue)
@@ -159,7 +162,7 @@ fn applications_table(session: &Session, applications: &[DecisionResponse]) -> M
 }
 
 /// Returns the loans on the watch list, with the currency of each loan's account.
-fn watch_list(connection: &dyn Connection) -> Result<Vec<(u32, LoanSummary)>, ConnectionError> {
+fn fetch_watch_list_loans(connection: &dyn Connection) -> Result<Vec<(u32, LoanSummary)>, ConnectionError> {
     let mut loans: Vec<LoanSummary> = match connection.run_report(report_query::LoansToWatch(())) {
         // Nodes of an earlier release do not support this query.
         Err(ConnectionError::Rejected(_)) => return Ok(Vec::new()),
@@ -175,7 +178,9 @@ fn watch_list(connection: &dyn Connection) -> Result<Vec<(u32, LoanSummary)>, Co
 
 async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
     let (labels, staff) = (&session.messages().people, &session.messages().staff);
-    let sum = session.cached_aggregate("loan watch list", FreshnessPolicy::UntilChanged, watch_list).await?;
+    let sum = session
+        .cached_aggregate("loan watch list", FreshnessPolicy::UntilChanged, fetch_watch_list_loans)
+        .await?;
     let columns = [
         TableColumn::Text(staff.loan),
         TableColumn::Text(staff.account),
@@ -192,7 +197,7 @@ async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
             html! { (money(*ledger, loan.overdue.0)) },
         ]
     };
-    Ok(show::cached_aggregate("watched", &sum, |loans| {
+    Ok(show::render_cached_aggregate("watched", &sum, |loans| {
         html! { @if !loans.is_empty() {
             h2 { (labels.watch_list) }
             (render_stacking_table(&columns, &loans.iter().map(row).collect::<Vec<_>>()))
@@ -215,9 +220,9 @@ async fn render_accounting_home(session: &Session) -> Result<Markup, Error> {
         .await?;
     Ok(html! {
         (render_key_metrics(&dates))
-        (show::cached_aggregate("sums", &sum, |lines| {
+        (show::render_cached_aggregate("sums", &sum, |lines| {
             let is_balanced = totals_by_ledger(lines).iter().all(|(_, debits, credits)| debits == credits);
-            let (tone, summary) = if is_balanced { (Severity::Success, staff.balanced) } else { (Severity::Error, staff.not_balanced) };
+            let (tone, summary) = if is_balanced { (MessageSeverity::Success, staff.balanced) } else { (MessageSeverity::Error, staff.not_balanced) };
             render_message(tone, &html! { p { (summary) " " (show::render_link("/console/trial-balance", staff.trial_balance)) } })
         }))
         @if session.has_permission(Permission::RunNodes) { p { (show::render_link("/console/day-end", labels.close_the_day)) } }
@@ -225,7 +230,7 @@ async fn render_accounting_home(session: &Session) -> Result<Markup, Error> {
     })
 }
 
-async fn payment_files(session: &Session) -> Result<Markup, Error> {
+async fn render_payment_files(session: &Session) -> Result<Markup, Error> {
     let labels = &session.messages().people;
     let mut entries = session.query_ledger(|connection| connection.batches(None)).await?;
     entries.sort_by_key(|entry| Reverse(entry.submitted_at));
@@ -233,7 +238,7 @@ async fn payment_files(session: &Session) -> Result<Markup, Error> {
         entries.into_iter().partition(awaits_approval);
     let others: Vec<BatchEntry> = others.into_iter().take(RECENT_FILES_MAX).collect();
     Ok(html! {
-        @if session.has_permission(Permission::SubmitFiles) && session.host.files_directory().is_some() { (files::upload_form(session)) }
+        @if session.has_permission(Permission::SubmitFiles) && session.host.files_directory().is_some() { (files::render_upload_form(session)) }
         div #files data-live {
             h2 { (labels.files_to_approve) }
             @if pending.is_empty() { p.quiet { (labels.nothing_pending) } } @else { (files::render_files_table(session, &pending)) }

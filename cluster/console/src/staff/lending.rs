@@ -5,7 +5,7 @@ use super::forms::{
     render_rejected_form_page, run_action,
 };
 use super::products::{self, ProductChoice};
-use super::show::{self, path_id};
+use super::show::{self, parse_path_id};
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
@@ -26,7 +26,7 @@ use maud::{Markup, html};
 type DisbursementChoices<'a> = (&'a [(String, String)], &'a [ProductChoice]);
 
 /// The maximum number of products in a selection list. With more, the user enters the id.
-const CHOICES_MAX: usize = 50;
+const PRODUCT_CHOICES_MAX: usize = 50;
 
 /// Returns the selectable accounts, labelled with their balances.
 pub(super) fn account_choices(accounts: &[Account]) -> Vec<(String, String)> {
@@ -53,7 +53,7 @@ pub(super) fn render_disbursement_form(
     let fields = html! {
         (input.render_select(strings.to_account, "account", accounts, accounts.first().map_or("", |(id, _)| id)))
         label { span { (strings.product) }
-            @if is_listed && (1..=CHOICES_MAX).contains(&products.len()) {
+            @if is_listed && (1..=PRODUCT_CHOICES_MAX).contains(&products.len()) {
                 select name="product" required {
                     @if chosen.is_empty() { option value="" { (strings.choose) } }
                     @for product in products {
@@ -161,7 +161,7 @@ impl DisbursementRequest {
 pub(super) async fn disburse_loan(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
     posted.id()?;
-    let customer = customer::customer_number(path_id(&customer_param)?);
+    let customer = customer::customer_number(parse_path_id(&customer_param)?);
     let result = match DisbursementRequest::parse(&posted) {
         Ok(request) => run_action(session, move |connection| request.send(connection)).await?,
         Err(error) => Err(error),

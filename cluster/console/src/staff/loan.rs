@@ -3,9 +3,9 @@
 use super::documents;
 use super::forms::PageResult;
 use super::loan_actions;
-use super::loan_view::{LoanWithCurrency, load_loan, next_due};
+use super::loan_view::{LoanWithCurrency, load_loan, next_due_date_and_amount};
 use super::microfinance;
-use super::show::{self, path_id};
+use super::show::{self, parse_path_id};
 use crate::charts::{self, Chart, Series};
 use crate::components::{StatusTone, render_badge, render_labelled_values};
 use crate::error::Error;
@@ -73,7 +73,7 @@ impl LoanPageEvent {
 pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
     let started = Instant::now();
     let strings = &session.messages().staff;
-    let number = path_id(&loan_param)?;
+    let number = parse_path_id(&loan_param)?;
     let found = session.query_ledger(move |connection| {
         let Some(view) = load_loan(connection, number)? else { return Ok(None) };
         let events = group_postings_into_events(connection.loan_postings(
@@ -89,13 +89,13 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
             .query_ledger(move |connection| fen_workflows::takings::find_takings_loan(connection, number))
             .await?;
         let loan = found.ok_or_else(|| Error::not_found(fill!(strings.no_loan, loan = loan_param)))?;
-        return Ok(microfinance::takings_page(&session, &loan).into_response());
+        return Ok(microfinance::takings_loan_page(&session, &loan).into_response());
     };
     // Finding the requesters may require reading far back in history, so the page does not wait for it.
     let ids: Vec<TransferId> = events.iter().map(|event| TransferId::new(event.id)).collect();
     let name = format!("requesters of loan {number}, {}", ids.len());
     let lookup = session
-        .slow_lookup((name, started), move |connection| connection.requested_by(ids.clone()))
+        .cached_history_lookup((name, started), move |connection| connection.requested_by(ids.clone()))
         .await
         .ok();
     let requesters =
@@ -141,7 +141,7 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
         (strings.past_due, html! { span.bad-word[overdue.0 > 0] { (amount(overdue)) } }),
         (strings.principal_owed, amount(owed.principal)),
     ];
-    if let Some((due_on, due)) = next_due(loan) {
+    if let Some((due_on, due)) = next_due_date_and_amount(loan) {
         let next = html! { (money(*ledger, due)) " " small.day { (fill!(strings.on_day, due_on)) } };
         metrics.insert(2, (strings.next_due, next));
     }
@@ -173,7 +173,7 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     ];
     html! {
         p.badges {
-            (show::loan_status(loan)) " "
+            (show::loan_status_badge(loan)) " "
             @if loan.state != "active" && loan.days_past_due > 0 { (show::arrears_badge(loan.days_past_due)) " " }
             @if loan.class != "normal" { (show::status_badge(&loan.class)) " " }
             (render_badge(StatusTone::Neutral, &fill!(strings.credit_stage, stage = loan.stage)))
@@ -191,7 +191,7 @@ fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[LoanPageE
     if points.len() < 2 {
         return html! {};
     }
-    let (labels, values): (Vec<String>, Vec<i128>) = at_equal_intervals(&points).into_iter().unzip();
+    let (labels, values): (Vec<String>, Vec<i128>) = resample_at_equal_intervals(&points).into_iter().unzip();
     let series = [Series { name: strings.principal_owed.to_owned(), values }];
     charts::render_line_chart(&Chart {
         title: &fill!(strings.owed_over_time, as_of = view.loan.as_of),
@@ -204,7 +204,7 @@ fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[LoanPageE
 
 /// Samples a balance at equal intervals, so that the line stays level between changes. `changes` has the
 /// balance from each day on, in date order.
-fn at_equal_intervals(changes: &[(String, i128)]) -> Vec<(String, i128)> {
+fn resample_at_equal_intervals(changes: &[(String, i128)]) -> Vec<(String, i128)> {
     let changes: Vec<(Day, i128)> =
         changes.iter().filter_map(|(day, value)| Some((Day::parse(day)?, *value))).collect();
     let (Some((first, _)), Some((last, _))) = (changes.first(), changes.last()) else { return Vec::new() };
@@ -263,13 +263,13 @@ fn daily_outstanding_principal(loan: &LoanResponse, events: &[LoanPageEvent]) ->
 }
 
 /// A function that selects one amount of an instalment.
-type InstalmentSum = fn(&InstalmentView) -> MinorUnits;
+type InstalmentAmountGetter = fn(&InstalmentView) -> MinorUnits;
 
 fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let LoanWithCurrency { loan, ledger } = view;
     // The total due minus the columns after it equals the outstanding amount. Less common amounts get a
     // column only if some row is non-zero.
-    let all: [(TableColumn<'_>, bool, InstalmentSum); 11] = [
+    let all: [(TableColumn<'_>, bool, InstalmentAmountGetter); 11] = [
         (TableColumn::OptionalNumber(strings.principal), true, |row| row.due.principal),
         (TableColumn::OptionalNumber(strings.interest), true, |row| row.due.interest),
         (TableColumn::OptionalNumber(strings.fees), false, |row| {
@@ -284,8 +284,8 @@ fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
         (TableColumn::OptionalNumber(strings.paid_late), false, |row| row.paid_late.total()),
         (TableColumn::Number(strings.outstanding), true, |row| row.outstanding.total()),
     ];
-    let is_non_zero = |sum: InstalmentSum| loan.instalments.iter().any(|row| sum(row).0 != 0);
-    let (headers, sums): (Vec<TableColumn<'_>>, Vec<InstalmentSum>) = all
+    let is_non_zero = |sum: InstalmentAmountGetter| loan.instalments.iter().any(|row| sum(row).0 != 0);
+    let (headers, sums): (Vec<TableColumn<'_>>, Vec<InstalmentAmountGetter>) = all
         .into_iter()
         .filter(|(_, is_usual, sum)| *is_usual || is_non_zero(*sum))
         .map(|(column, _, sum)| (column, sum))
@@ -297,7 +297,7 @@ fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
         let status = if open == 0 {
             render_badge(
                 if row.paid_late.total().0 > 0 { StatusTone::Neutral } else { StatusTone::Good },
-                when_paid(strings, row),
+                payment_timeliness_label(strings, row),
             )
         } else if row.due_on < loan.as_of {
             render_badge(StatusTone::Bad, strings.past_due)
@@ -315,7 +315,7 @@ fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
 }
 
 /// Returns the label for a settled instalment: paid on time, early or late.
-fn when_paid(strings: &Staff, row: &InstalmentView) -> &'static str {
+fn payment_timeliness_label(strings: &Staff, row: &InstalmentView) -> &'static str {
     if row.paid_late.total().0 > 0 {
         strings.settled_late
     } else if row.paid_early.total().0 > 0 {
@@ -354,7 +354,7 @@ fn render_event_timeline(
             html! { (amount.unwrap_or_default()) },
             render_postings(view.ledger, &event.postings),
             html! { (requesters.map_or("…", |names| show::requester_name(names.get(index).and_then(Option::as_deref)))) },
-            html! { @if is_reversible && !is_reversed { (loan_actions::reverse_form(session, &view.loan, event.id)) } },
+            html! { @if is_reversible && !is_reversed { (loan_actions::render_event_reversal_form(session, &view.loan, event.id)) } },
         ]
     });
     layout::render_stacking_table(&columns, &rows.collect::<Vec<_>>())
@@ -389,7 +389,7 @@ mod tests {
     #[test]
     fn chart_gives_equal_times_equal_widths() {
         let changes = [("2026-01-01", 9), ("2026-01-02", 8), ("2026-12-31", 0)];
-        let points = at_equal_intervals(&changes.map(|(day, value)| (day.to_owned(), value)));
+        let points = resample_at_equal_intervals(&changes.map(|(day, value)| (day.to_owned(), value)));
         let days: Vec<Day> = points.iter().filter_map(|(day, _)| Day::parse(day)).collect();
         assert!(days.windows(2).all(|pair| pair[0].days_until(pair[1]) == 7), "{points:?}");
         let values: Vec<i128> = points.iter().map(|(_, value)| *value).collect();

@@ -6,7 +6,7 @@ use super::forms::{
 };
 use super::loan_quotes;
 use super::loan_view::{LoanWithCurrency, load_loan};
-use super::show::{self, path_id};
+use super::show::{self, parse_path_id};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout;
@@ -135,7 +135,7 @@ pub(super) fn render_loan_forms(session: &Session, view: &LoanWithCurrency) -> M
         @if view.loan.state == "active" {
             details name="act" {
                 summary { (session.messages().servicing.payoff_quote) }
-                (loan_quotes::quote_form(loan, &view.loan.as_of))
+                (loan_quotes::render_payoff_quote_form(loan, &view.loan.as_of))
             }
             a href=(format!("/console/collections/{}", format_id(loan))) { (session.messages().collections.open_case) }
         }
@@ -162,7 +162,7 @@ fn render_loan_form(
         input.render_required_field(strings.amount, "amount", FieldKind::Amount(ledger), initial)
     };
     let fields = match kind {
-        LoanForm::Repay => return repay_form(session, view, input),
+        LoanForm::Repay => return render_repayment_form(session, view, input),
         LoanForm::Prepay => html! {
             p.quiet { (session.messages().people.prepay_help) }
             (amount(""))
@@ -232,7 +232,7 @@ fn render_loan_form(
     layout::render_post_form(session, &form_action_url(loan, kind), &body)
 }
 
-fn repay_form(session: &Session, view: &LoanWithCurrency, input: FormInput<'_>) -> Markup {
+fn render_repayment_form(session: &Session, view: &LoanWithCurrency, input: FormInput<'_>) -> Markup {
     let strings = &session.messages().staff;
     let (loan, ledger) = (&view.loan, view.ledger);
     let all = fill!(strings.settle_all, payoff = money(ledger, loan.payoff.0));
@@ -252,7 +252,7 @@ fn form_action_url(loan: &LoanResponse, kind: LoanForm) -> String {
 }
 
 /// Renders the form that reverses an event.
-pub(super) fn reverse_form(session: &Session, loan: &LoanResponse, event: u128) -> Markup {
+pub(super) fn render_event_reversal_form(session: &Session, loan: &LoanResponse, event: u128) -> Markup {
     if !session.has_permission(Permission::Lend) {
         return html! {};
     }
@@ -493,23 +493,25 @@ async fn overpayment_warnings(session: &Session, loan: u128, input: &str) -> Res
     Ok(if is_overpayment { vec![message()] } else { Vec::new() })
 }
 
-pub(super) async fn handle_action(
+pub(super) async fn handle_loan_action(
     Path((loan_param, name)): Path<(String, String)>,
     posted: PostedForm,
 ) -> PageResult {
     let session = &posted.session;
     let action_kind =
-        LoanForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::no_page)?;
-    let loan = path_id(&loan_param)?;
+        LoanForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::page_not_found)?;
+    let loan = parse_path_id(&loan_param)?;
     let input =
         FORM_FIELD_NAMES.into_iter().map(|field| (field, posted.field_text(field).to_owned())).collect();
     let back = format!("/console/loans/{}", format_id(loan));
     if action_kind == LoanForm::Repay && posted.field_text("how") == "amount" && !forms::is_confirmed(&posted)
     {
         let warnings = overpayment_warnings(session, loan, posted.field_text("amount")).await?;
-        if let Some(confirmation) =
-            forms::confirm_first(&posted, (&format!("{back}/repay"), &back), (&html! {}, &warnings))
-        {
+        if let Some(confirmation) = forms::confirmation_page_if_needed(
+            &posted,
+            (&format!("{back}/repay"), &back),
+            (&html! {}, &warnings),
+        ) {
             return Ok(confirmation);
         }
     }
@@ -524,7 +526,9 @@ pub(super) async fn handle_action(
             )
         });
         match preview.await? {
-            Ok((before, after)) => return Ok(loan_quotes::preview_page(&posted, &back, &before, &after)),
+            Ok((before, after)) => {
+                return Ok(loan_quotes::reschedule_preview_page(&posted, &back, &before, &after));
+            }
             Err(error) => Ok(Err(error)),
         }
     } else {
@@ -532,7 +536,7 @@ pub(super) async fn handle_action(
     };
     if let Err(error) = &result
         && let Some(pending_approval) =
-            super::access::attach_reason(session, error, posted.field_text("reason")).await
+            super::access::attach_reason_to_proposal(session, error, posted.field_text("reason")).await
     {
         return Ok(pending_approval);
     }

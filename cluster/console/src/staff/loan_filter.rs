@@ -13,7 +13,7 @@ use std::fmt::Write as _;
 /// Parses the filter. An empty field selects all loans.
 pub(super) fn parse(query: &PageQuery) -> Result<LoanFilter, Error> {
     let text = |name: &str| Some(query_param(query, name).to_owned()).filter(|text| !text.is_empty());
-    let product = text("product").map(|product| show::path_id(&product)).transpose()?;
+    let product = text("product").map(|product| show::parse_path_id(&product)).transpose()?;
     Ok(LoanFilter {
         product_ids: product.map(|id| vec![id]),
         officer: text("officer"),

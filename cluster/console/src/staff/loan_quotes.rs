@@ -2,12 +2,12 @@
 //! the loan.
 
 use super::forms::{ActionError, FieldKind, FormError, FormInput, PageResult};
-use super::loan_view::{LoanWithCurrency, load_loan, next_due};
-use super::show::{self, PageQuery, path_id};
+use super::loan_view::{LoanWithCurrency, load_loan, next_due_date_and_amount};
+use super::show::{self, PageQuery, parse_path_id};
 use crate::components::render_labelled_values;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill, rejection_field_and_message};
-use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::posted::PostedForm;
 use crate::session::Session;
 use axum::extract::Path;
@@ -22,7 +22,7 @@ use fen_workflows::loan::{InstalmentView, LoanResponse};
 use maud::{Markup, html};
 
 /// Renders the form that requests a payoff quote.
-pub(super) fn quote_form(loan: u128, on: &str) -> Markup {
+pub(super) fn render_payoff_quote_form(loan: u128, on: &str) -> Markup {
     let strings = &MessageCatalog::current().servicing;
     html! {
         form method="get" action=(format!("/console/loans/{}/quote", format_id(loan))) {
@@ -32,13 +32,13 @@ pub(super) fn quote_form(loan: u128, on: &str) -> Markup {
     }
 }
 
-pub(super) async fn quote_page(
+pub(super) async fn payoff_quote_page(
     session: Session,
     Path(loan_param): Path<String>,
     query: PageQuery,
 ) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
-    let (loan_id, on) = (path_id(&loan_param)?, show::query_day(&query, "on")?);
+    let (loan_id, on) = (parse_path_id(&loan_param)?, show::parse_date_query_param(&query, "on")?);
     let found = session.query_ledger(move |books| {
         let Some(view) = load_loan(books, loan_id)? else { return Ok(None) };
         let quote =
@@ -49,17 +49,17 @@ pub(super) async fn quote_page(
         found.await?.ok_or_else(|| Error::not_found(fill!(staff.no_loan, loan = loan_param)))?;
     let body = html! {
         p { (staff.loan) " " (show::loan_link(loan_id)) " · " (show::product_name(&quote.product_id)) }
-        (quote_form(loan_id, &quote.on))
+        (render_payoff_quote_form(loan_id, &quote.on))
         @if quote.status == "created" {
-            (quote_amounts(ledger, &quote))
+            (render_payoff_amounts(ledger, &quote))
         } @else {
-            (layout::render_message(Severity::Error, &html! { p role="alert" { (rejection_field_and_message(&quote.status).1) } }))
+            (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { (rejection_field_and_message(&quote.status).1) } }))
         }
     };
     Ok(layout::render_page(&session, strings.payoff_quote, &body).into_response())
 }
 
-fn quote_amounts(ledger: u32, quote: &LoanQuoteResponse) -> Markup {
+fn render_payoff_amounts(ledger: u32, quote: &LoanQuoteResponse) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
     let parts = [
         (staff.principal, quote.owed.principal.0),
@@ -100,12 +100,12 @@ pub(super) fn preview_reschedule(
     Ok((before, after))
 }
 
-fn open_instalments(loan: &LoanResponse) -> Vec<&InstalmentView> {
+fn outstanding_instalments(loan: &LoanResponse) -> Vec<&InstalmentView> {
     loan.instalments.iter().filter(|row| row.outstanding.total().0 > 0).collect()
 }
 
 /// Renders the new schedule next to the current one. Confirming resubmits the form without `preview`.
-pub(super) fn preview_page(
+pub(super) fn reschedule_preview_page(
     posted: &PostedForm,
     back: &str,
     before: &LoanWithCurrency,
@@ -114,9 +114,9 @@ pub(super) fn preview_page(
     let messages = posted.session.messages();
     let (staff, strings, ledger) = (&messages.staff, &messages.servicing, before.ledger);
     let summary = |loan: &LoanResponse| {
-        let open = open_instalments(loan);
+        let open = outstanding_instalments(loan);
         let sum = |of: fn(&InstalmentView) -> i128| money(ledger, open.iter().map(|row| of(row)).sum());
-        let next = next_due(loan)
+        let next = next_due_date_and_amount(loan)
             .map(|(due_on, amount)| format!("{} {}", money(ledger, amount), fill!(staff.on_day, due_on)));
         [
             show::format_loan_price(loan),
@@ -144,7 +144,7 @@ pub(super) fn preview_page(
         TableColumn::Number(staff.interest),
         TableColumn::Number(staff.total),
     ];
-    let rows = open_instalments(after).into_iter().map(|row| {
+    let rows = outstanding_instalments(after).into_iter().map(|row| {
         let sums = [row.outstanding.principal, row.outstanding.interest, row.outstanding.total()];
         [show::render_date_cell(&row.due_on)]
             .into_iter()
@@ -152,7 +152,7 @@ pub(super) fn preview_page(
             .collect()
     });
     let body = html! {
-        (layout::render_message(Severity::Warning, &html! { p { (strings.preview_help) } }))
+        (layout::render_message(MessageSeverity::Warning, &html! { p { (strings.preview_help) } }))
         (render_scrolling_table(&[staff.term, staff.before, staff.after].map(TableColumn::Text), &changes))
         form method="post" action=(format!("{back}/reschedule")) {
             @for (name, value) in posted.raw_fields().filter(|(name, _)| *name != "preview") {

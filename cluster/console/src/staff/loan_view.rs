@@ -23,7 +23,7 @@ pub(super) fn load_loan(
 }
 
 /// Returns the next due date from today on, and everything that falls due on it.
-pub(super) fn next_due(loan: &LoanResponse) -> Option<(&str, i128)> {
+pub(super) fn next_due_date_and_amount(loan: &LoanResponse) -> Option<(&str, i128)> {
     let open =
         || loan.instalments.iter().filter(|row| row.due_on >= loan.as_of && row.outstanding.total().0 > 0);
     let due_on = open().map(|row| row.due_on.as_str()).min()?;

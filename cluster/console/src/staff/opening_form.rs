@@ -9,7 +9,11 @@ use fen_customers::CustomerDetails;
 use maud::{Markup, html};
 
 /// Renders the form that opens an account for an existing or a new customer.
-pub(super) async fn open_form(session: &Session, customer: Option<u64>, input: FormInput<'_>) -> Markup {
+pub(super) async fn render_account_opening_form(
+    session: &Session,
+    customer: Option<u64>,
+    input: FormInput<'_>,
+) -> Markup {
     let (strings, people) = (&session.messages().staff, &session.messages().people);
     if !session.has_permission(Permission::OpenAccounts) {
         return html! {};

@@ -49,7 +49,8 @@ pub(super) async fn resolve_payee_account(posted: &PostedForm) -> Result<Result<
         vec![customer::customer_number(number)]
     } else {
         let text = entered.to_owned();
-        let found = session.query_customers(move |file| file.find_by_name(&text, NAME_MATCHES_MAX)).await?;
+        let found =
+            session.query_customer_file(move |file| file.find_by_name(&text, NAME_MATCHES_MAX)).await?;
         found.unwrap_or_default().into_iter().map(|found| found.customer).collect()
     };
     let accounts =
@@ -99,12 +100,16 @@ pub(super) async fn new_payee_warnings(
 }
 
 /// Stores the purpose of a payment, if one was entered.
-pub(super) async fn save_purpose(posted: &PostedForm, from: u128, payment: u128) -> Result<(), Error> {
+pub(super) async fn save_payment_purpose(
+    posted: &PostedForm,
+    from: u128,
+    payment: u128,
+) -> Result<(), Error> {
     let text = posted.field_text("purpose").to_owned();
     if text.is_empty() {
         return Ok(());
     }
     let request =
         CustomerRequest::Explain { payment: text_key(payment), payer: customer::customer_number(from), text };
-    posted.session.query_customers(move |file| file.execute(request)).await.map(|_| ())
+    posted.session.query_customer_file(move |file| file.execute(request)).await.map(|_| ())
 }

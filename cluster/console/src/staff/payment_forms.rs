@@ -7,7 +7,12 @@ use fen_access::role::Permission;
 use maud::{Markup, html};
 
 /// Renders the form for paying from an account.
-pub(super) fn pay_form(session: &Session, account: &str, ledger: u32, input: FormInput<'_>) -> Markup {
+pub(super) fn render_payment_form(
+    session: &Session,
+    account: &str,
+    ledger: u32,
+    input: FormInput<'_>,
+) -> Markup {
     let strings = &session.messages().staff;
     let fields = html! {
         (payment_fields(session, ledger, input, session.customers.is_some()))
@@ -17,7 +22,12 @@ pub(super) fn pay_form(session: &Session, account: &str, ledger: u32, input: For
 }
 
 /// Renders the form for reserving funds on an account.
-pub(super) fn reserve_form(session: &Session, account: &str, ledger: u32, input: FormInput<'_>) -> Markup {
+pub(super) fn render_reserve_funds_form(
+    session: &Session,
+    account: &str,
+    ledger: u32,
+    input: FormInput<'_>,
+) -> Markup {
     let strings = &session.messages().staff;
     let fields = html! {
         (payment_fields(session, ledger, input, false))
@@ -39,7 +49,7 @@ fn payment_fields(session: &Session, ledger: u32, input: FormInput<'_>, has_purp
 }
 
 /// Renders the forms that post or release a reservation.
-pub(super) fn reservation_forms(session: &Session, reservation: &str) -> Markup {
+pub(super) fn render_post_and_void_forms(session: &Session, reservation: &str) -> Markup {
     let labels = &session.messages().staff;
     if !session.has_permission(Permission::Pay) {
         return html! {};

@@ -16,7 +16,7 @@ use fen_workflows::order::change_agreement;
 use maud::{Markup, html};
 
 /// Returns the last day of the month before a business date.
-fn last_month(today: Option<BusinessDate>) -> Option<Day> {
+fn end_of_last_month(today: Option<BusinessDate>) -> Option<Day> {
     super::show::previous_month_end(Day::from_number(today?.get())?)
 }
 
@@ -30,7 +30,7 @@ pub(super) fn render_close_month_form(
     if !session.has_permission(Permission::RunNodes) {
         return html! {};
     }
-    let initial = last_month(today).map_or_else(String::new, |day| day.to_string());
+    let initial = end_of_last_month(today).map_or_else(String::new, |day| day.to_string());
     let fields = html! {
         p { (strings.close_month_help) }
         (input.render_required_field(strings.close_month_through, "through", FieldKind::Date, &initial))

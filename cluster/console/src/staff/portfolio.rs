@@ -25,7 +25,7 @@ use maud::{Markup, html};
 use std::collections::BTreeMap;
 
 /// The number of recent disbursements that are listed.
-const RECENT_DISBURSEMENTS: u32 = 10;
+const RECENT_DISBURSEMENTS_MAX: u32 = 10;
 
 /// The maximum number of months in the vintage chart.
 const CHART_MONTHS_MAX: usize = 24;
@@ -75,14 +75,14 @@ impl CurrencyTotals {
 }
 
 /// Returns whether a product has any approved or drawn loans.
-fn is_used(product: &ProductPortfolio) -> bool {
+fn has_approved_or_drawn_loans(product: &ProductPortfolio) -> bool {
     product.approved + product.drawn_loans > 0
 }
 
 pub(super) async fn portfolio_page(session: Session, query: PageQuery) -> PageResult {
     let strings = &session.messages().staff;
     let selected = query_param(&query, "product").to_owned();
-    let product = if selected.is_empty() { None } else { Some(show::path_id(&selected)?) };
+    let product = if selected.is_empty() { None } else { Some(show::parse_path_id(&selected)?) };
     let shows_loans = session.has_permission(Permission::ReadCustomers) && product.is_none();
     let portfolio = session
         .cached_aggregate("portfolio", FreshnessPolicy::UntilChanged, |connection| connection.portfolio());
@@ -91,7 +91,7 @@ pub(super) async fn portfolio_page(session: Session, query: PageQuery) -> PageRe
             return Ok(None);
         }
         let found = session.cached_aggregate("lately", FreshnessPolicy::UntilChanged, |connection| {
-            customer::recent_disbursements(connection, RECENT_DISBURSEMENTS)
+            customer::recent_disbursements(connection, RECENT_DISBURSEMENTS_MAX)
         });
         found.await.map(Some)
     };
@@ -100,9 +100,9 @@ pub(super) async fn portfolio_page(session: Session, query: PageQuery) -> PageRe
         @if !selected.is_empty() {
             p.quiet { (show::product_name(&selected)) " · " (show::render_link("/console/portfolio", strings.all_products)) }
         }
-        (show::cached_aggregate("sums", &portfolio, |portfolio| render_portfolio(strings, portfolio, product)))
+        (show::render_cached_aggregate("sums", &portfolio, |portfolio| render_portfolio(strings, portfolio, product)))
         @if let Some(recent) = &recent {
-            (show::cached_aggregate("lately", recent, |recent| html! {
+            (show::render_cached_aggregate("lately", recent, |recent| html! {
                 @if !recent.is_empty() { h2 { (strings.recent_disbursements) } (disbursements_table(strings, recent)) }
             }))
         }
@@ -122,7 +122,7 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
         TableColumn::Number(strings.open_loans),
         TableColumn::Number(strings.principal),
     ];
-    Ok(show::cached_aggregate("late", &sum, |portfolio| {
+    Ok(show::render_cached_aggregate("late", &sum, |portfolio| {
         let mut by_currency: BTreeMap<u32, CurrencyTotals> = BTreeMap::new();
         for product in &portfolio.products {
             by_currency.entry(product.ledger.get()).or_default().add_product(product);
@@ -155,7 +155,9 @@ fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u12
     let mut by_currency: BTreeMap<u32, CurrencyTotals> = BTreeMap::new();
     let is_selected =
         |product: &&ProductPortfolio| selected.is_none_or(|selected| product.product_id == selected);
-    for product in portfolio.products.iter().filter(is_selected).filter(|product| is_used(product)) {
+    for product in
+        portfolio.products.iter().filter(is_selected).filter(|product| has_approved_or_drawn_loans(product))
+    {
         by_currency.entry(product.ledger.get()).or_default().add_product(product);
     }
     html! {

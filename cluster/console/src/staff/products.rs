@@ -1,15 +1,15 @@
 //! Loan product pages and the schedule calculator.
 
 use super::forms::PageResult;
-use super::show::{self, PageQuery, path_id, query_param};
+use super::show::{self, PageQuery, parse_path_id, query_param};
 use crate::bank_settings::BankSettings;
 use crate::charts::{self, Chart, Series};
 use crate::components::{StatusTone, render_badge, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
-use crate::sum_cache::{CachedSum, FreshnessPolicy};
+use crate::sum_cache::{CachedAggregate, FreshnessPolicy};
 
 use axum::response::IntoResponse;
 use fen_connection::{Connection, ConnectionError};
@@ -28,7 +28,7 @@ use std::time::Duration;
 const CACHE_TTL: Duration = Duration::from_mins(5);
 
 /// The number of products fetched per query.
-const LOOKUP_BATCH: usize = 256;
+const PRODUCTS_PER_LOOKUP: usize = 256;
 
 /// A product as an entry in a selection list.
 #[derive(Clone, Debug)]
@@ -41,7 +41,7 @@ pub(super) struct ProductChoice {
 /// Returns the cached products that are open for lending. No page waits for the lookup, and the next page
 /// load has its result.
 pub(super) async fn cached_product_choices(session: &Session) -> Vec<ProductChoice> {
-    let Ok(CachedSum { value_with_age: Some((found, _)), .. }) =
+    let Ok(CachedAggregate { value_with_age: Some((found, _)), .. }) =
         session.cached_aggregate("products", FreshnessPolicy::For(CACHE_TTL), fetch_all_products).await
     else {
         return Vec::new();
@@ -54,7 +54,7 @@ pub(super) async fn cached_product_choices(session: &Session) -> Vec<ProductChoi
 fn fetch_all_products(connection: &dyn Connection) -> Result<Vec<Value>, ConnectionError> {
     let ids: Vec<u128> = connection.portfolio()?.products.iter().map(|product| product.product_id).collect();
     let mut found = Vec::new();
-    for part in ids.chunks(LOOKUP_BATCH) {
+    for part in ids.chunks(PRODUCTS_PER_LOOKUP) {
         found.extend(fetch_products_by_id(connection, part)?);
     }
     Ok(found)
@@ -147,7 +147,7 @@ pub(super) async fn products_page(session: Session) -> PageResult {
     let row = |product: &Value| {
         let id = product_text_field(product, "id");
         vec![
-            html! { (show::product_link(id)) @if BankSettings::current().loan_product(id).is_some() { " " small.quiet { (id) } } },
+            html! { (show::product_link(id)) @if BankSettings::current().loan_product_name(id).is_some() { " " small.quiet { (id) } } },
             html! { (currency(product_ledger_code(product))) },
             html! { (format_amount_range(strings, product)) },
             html! { (format_rates(strings, product)) },
@@ -157,9 +157,9 @@ pub(super) async fn products_page(session: Session) -> PageResult {
         ]
     };
     let body = html! {
-        (show::settings_errors())
+        (show::render_settings_errors())
         (render_toolbar(&[("/console/schedule".to_owned(), strings.calculator)]))
-        (show::cached_aggregate("products", &products, |products| {
+        (show::render_cached_aggregate("products", &products, |products| {
             layout::render_stacking_table(&columns, &products.iter().map(row).collect::<Vec<_>>())
         }))
     };
@@ -167,7 +167,7 @@ pub(super) async fn products_page(session: Session) -> PageResult {
 }
 
 async fn load_product(session: &Session, product_param: &str) -> Result<Value, Error> {
-    let number = path_id(product_param)?;
+    let number = parse_path_id(product_param)?;
     let found =
         session.query_ledger(move |connection| fetch_products_by_id(connection, &[number])).await?.pop();
     found.ok_or_else(|| {
@@ -196,7 +196,7 @@ pub(super) async fn product_page(
     let ledger = product_ledger_code(&product);
     let columns = [TableColumn::Text(strings.term), TableColumn::Text(strings.setting)];
     let row = |(name, value): &(&String, &Value)| {
-        vec![html! { (show::display_term(name)) }, html! { (format_term(ledger, name, value)) }]
+        vec![html! { (show::display_term(name)) }, html! { (format_product_term_value(ledger, name, value)) }]
     };
     let (by_default, specified): (Vec<_>, Vec<_>) =
         terms.into_iter().partition(|(name, _)| defaults.contains(&name.as_str()));
@@ -218,7 +218,7 @@ pub(super) async fn product_page(
 }
 
 /// Formats a term's value, with money in major units.
-fn format_term(ledger: u32, name: &str, value: &Value) -> String {
+fn format_product_term_value(ledger: u32, name: &str, value: &Value) -> String {
     const MONEY_FIELD_NAMES: [&str; 7] = [
         "amount_min",
         "amount_max",
@@ -242,12 +242,14 @@ fn format_term(ledger: u32, name: &str, value: &Value) -> String {
         }
         Value::Bool(flag) => (if *flag { strings.yes } else { strings.no }).to_owned(),
         Value::String(text) => show::display_term(text),
-        Value::Array(items) => {
-            items.iter().map(|item| format_term(ledger, name, item)).collect::<Vec<_>>().join(", ")
-        }
+        Value::Array(items) => items
+            .iter()
+            .map(|item| format_product_term_value(ledger, name, item))
+            .collect::<Vec<_>>()
+            .join(", "),
         Value::Object(fields) => {
             let fields = fields.iter().map(|(name, value)| {
-                format!("{}: {}", show::display_term(name), format_term(ledger, name, value))
+                format!("{}: {}", show::display_term(name), format_product_term_value(ledger, name, value))
             });
             fields.collect::<Vec<_>>().join(", ")
         }
@@ -273,7 +275,11 @@ const CALCULATOR_DEFAULTS: [(&str, &str); 13] = [
 ];
 
 /// Returns the calculator's field values: the user's input, else the product's terms, else the defaults.
-fn field_values(query: &PageQuery, product: Option<&Value>, today: &str) -> Vec<(&'static str, String)> {
+fn calculator_field_values(
+    query: &PageQuery,
+    product: Option<&Value>,
+    today: &str,
+) -> Vec<(&'static str, String)> {
     let specified = |name: &str| -> Option<String> {
         let product = product?;
         let value = match name {
@@ -313,7 +319,7 @@ fn field_values(query: &PageQuery, product: Option<&Value>, today: &str) -> Vec<
 }
 
 /// Builds the terms in the format that `fen schedule` accepts.
-fn as_terms(
+fn build_schedule_terms(
     fields: &[(&'static str, String)],
     product: Option<&Value>,
 ) -> Result<(Terms, Currency), FieldError> {
@@ -337,19 +343,22 @@ fn as_terms(
             terms[name] = value.clone();
         }
     }
-    fen_json::terms::parse_loan_terms(&as_fields(&terms))
+    fen_json::terms::parse_loan_terms(&to_json_with_string_numbers(&terms))
 }
 
 /// Converts a value for the field readers of `fen-json`, which accept every number as a string.
-fn as_fields(value: &Value) -> Json<'_> {
+fn to_json_with_string_numbers(value: &Value) -> Json<'_> {
     match value {
         Value::Null => Json::Null,
         Value::Bool(flag) => Json::Boolean(*flag),
         Value::Number(number) => Json::Text(number.to_string().into()),
         Value::String(text) => Json::Text(text.as_str().into()),
-        Value::Array(values) => Json::List(values.iter().map(as_fields).collect()),
+        Value::Array(values) => Json::List(values.iter().map(to_json_with_string_numbers).collect()),
         Value::Object(fields) => Json::Object(
-            fields.iter().map(|(name, value)| (name.as_str().into(), as_fields(value))).collect(),
+            fields
+                .iter()
+                .map(|(name, value)| (name.as_str().into(), to_json_with_string_numbers(value)))
+                .collect(),
         ),
     }
 }
@@ -362,8 +371,8 @@ pub(super) async fn calculator_page(session: Session, query: PageQuery) -> PageR
     };
     let today = session.query_ledger(|connection| connection.day_end_status()).await?.business_date;
     let today = today.map_or_else(|| "2026-03-02".to_owned(), show::format_business_date);
-    let fields = field_values(&query, product.as_ref(), &today);
-    let calculated = as_terms(&fields, product.as_ref())
+    let fields = calculator_field_values(&query, product.as_ref(), &today);
+    let calculated = build_schedule_terms(&fields, product.as_ref())
         .map_err(|error| (error.field, error.reason))
         .and_then(|(terms, currency)| {
             let found = schedule(&terms)
@@ -374,7 +383,7 @@ pub(super) async fn calculator_page(session: Session, query: PageQuery) -> PageR
         (calculator_form(strings, &fields, query_param(&query, "product")))
         @match &calculated {
             Ok((terms, currency, found)) => (render_calculated_schedule(strings, terms, *currency, found)),
-            Err((field, reason)) => (layout::render_message(Severity::Error, &html! { p role="alert" { b { (show::display_term(field)) } ": " (reason) } })),
+            Err((field, reason)) => (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { b { (show::display_term(field)) } ": " (reason) } })),
         }
     };
     Ok(layout::render_page(&session, strings.calculator, &body).into_response())

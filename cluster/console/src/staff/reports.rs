@@ -57,13 +57,13 @@ async fn reports_page(session: Session, query: PageQuery) -> PageResult {
         (RiskReport::Vintages, "vintages", strings.vintage_curves),
     ];
     let found = all.into_iter().find(|(_, name, _)| *name == query_param(&query, "report"));
-    let (report, name, _) = found.ok_or_else(Error::no_page)?;
+    let (report, name, _) = found.ok_or_else(Error::page_not_found)?;
     let by = GroupBy::ALL.into_iter().find(|by| by.name() == query_param(&query, "by")).unwrap_or_default();
-    let as_of = show::query_day(&query, "as_of")?;
+    let as_of = show::parse_date_query_param(&query, "as_of")?;
     let request = PortfolioQuery { filter: loan_filter::parse(&query)?, by, as_of, months: 0 };
     let content =
         render(&session, report, request, url_with_query_changes(REPORTS_URL_PATH, &query, &[])).await?;
-    let today = show::business_day(&session).await?;
+    let today = show::fetch_business_date(&session).await?;
     let mut dates = vec![(String::new(), strings.now.to_owned())];
     let month_ends =
         std::iter::successors(today.and_then(show::previous_month_end), |day| show::previous_month_end(*day));
@@ -104,7 +104,7 @@ async fn render(
                     collections::portfolio_quality(books, history)?,
                 ))
             });
-            show::cached_aggregate("report", &found.await?, |(groups, history)| {
+            show::render_cached_aggregate("report", &found.await?, |(groups, history)| {
                 quality::render(by, groups, history)
             })
         }
@@ -112,13 +112,13 @@ async fn render(
             let found = session.cached_aggregate(key, freshness, move |books| {
                 collections::roll_rates(books, request.clone())
             });
-            show::cached_aggregate("report", &found.await?, |rates| roll_rates::render(by, rates))
+            show::render_cached_aggregate("report", &found.await?, |rates| roll_rates::render(by, rates))
         }
         RiskReport::Vintages => {
             let found = session.cached_aggregate(key, freshness, move |books| {
                 collections::vintage_curves(books, request.clone())
             });
-            show::cached_aggregate("report", &found.await?, |curves| vintages::render(by, curves))
+            show::render_cached_aggregate("report", &found.await?, |curves| vintages::render(by, curves))
         }
     })
 }
@@ -191,7 +191,7 @@ fn parse_percent_hundredths(value: Option<&str>) -> i128 {
     format!("{whole}{fraction:0<2.2}").parse().unwrap_or(0)
 }
 
-fn format_hundredths(value: i128) -> String {
+fn format_basis_points_as_percent(value: i128) -> String {
     format!("{}.{:02} %", value / 100, (value % 100).abs())
 }
 

@@ -1,11 +1,11 @@
 //! Reprices the open loans of a product, by registering a new version of it.
 
-use super::access::attach_reason;
+use super::access::attach_reason_to_proposal;
 use super::forms::{
     self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
-use super::show::{self, path_id};
+use super::show::{self, parse_path_id};
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
@@ -67,7 +67,8 @@ fn reprice_product(
     [rate, basis, from]: &[String; 3],
 ) -> Result<String, ActionError> {
     let messages = MessageCatalog::current();
-    let (percent, day) = (input::parse_percent_field("rate", rate)?, forms::required_day(from, "from")?);
+    let (percent, day) =
+        (input::parse_percent_field("rate", rate)?, forms::parse_required_date(from, "from")?);
     let stored = books.products(vec![id])?.pop().flatten().and_then(|stored| stored.product);
     let mut product =
         stored.ok_or_else(|| FormError::for_field("", fill!(messages.staff.no_product, product = id)))?;
@@ -86,16 +87,17 @@ fn reprice_product(
 }
 
 pub(super) async fn submit(Path(product): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, id) = (&posted.session, path_id(&product)?);
+    let (session, id) = (&posted.session, parse_path_id(&product)?);
     let back = format!("/console/products/{id}");
     // A product version has no idempotency key, so an old form would undo a later repricing.
-    if let Some(page) = posted.already_processed(&back)? {
+    if let Some(page) = posted.response_if_already_processed(&back)? {
         return Ok(page);
     }
     let fields = ["rate", "basis", "from"].map(|name| posted.field_text(name).to_owned());
     let result = run_action(session, move |books| reprice_product(books, id, &fields)).await;
     if let Err(error) = &result
-        && let Some(pending_approval) = attach_reason(session, error, posted.field_text("reason")).await
+        && let Some(pending_approval) =
+            attach_reason_to_proposal(session, error, posted.field_text("reason")).await
     {
         return Ok(pending_approval);
     }

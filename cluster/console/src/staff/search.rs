@@ -129,7 +129,7 @@ pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResul
     let text_matches = if found.is_empty() && customers.is_empty() && may_see_files {
         search_payment_texts(&session, &text, cursor).await?
     } else {
-        TextMatches::default()
+        RemittanceMatches::default()
     };
     let is_empty = found.is_empty() && customers.is_empty() && text_matches.payments.is_empty();
     let search_form = if is_empty { Some(start(&session).await) } else { None };
@@ -154,7 +154,7 @@ pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResul
 /// Finds customers by words in their name or by number. Returns none if the customer file does not respond.
 async fn search_customers(session: &Session, text: &str) -> CustomerMatches {
     let text = text.to_owned();
-    let found = session.query_customers(move |file| file.search(&text, CUSTOMERS_MAX)).await;
+    let found = session.query_customer_file(move |file| file.search(&text, CUSTOMERS_MAX)).await;
     found.ok().flatten().unwrap_or_default()
 }
 
@@ -176,7 +176,7 @@ fn customers_table(session: &Session, customers: &[FoundCustomer]) -> Markup {
 
 /// Matching payments with their remittance texts.
 #[derive(Default)]
-struct TextMatches {
+struct RemittanceMatches {
     payments: Vec<(Transfer, String)>,
     next: Option<SearchCursor>,
 }
@@ -186,9 +186,9 @@ async fn search_payment_texts(
     session: &Session,
     text: &str,
     from: Option<SearchCursor>,
-) -> Result<TextMatches, Error> {
+) -> Result<RemittanceMatches, Error> {
     let (Some(terms), Some(directory)) = (SearchTerms::parse(text), session.host.files_directory()) else {
-        return Ok(TextMatches::default());
+        return Ok(RemittanceMatches::default());
     };
     let found = session.query_ledger(move |connection| {
         let mut files = connection.batches(None)?;
@@ -200,7 +200,7 @@ async fn search_payment_texts(
         let posted = connection.transfers(ids)?.into_iter().zip(&found.payments);
         let payments =
             posted.filter_map(|(transfer, (_, remittance))| Some((transfer?, remittance_line(remittance))));
-        Ok(TextMatches { payments: payments.collect(), next: found.next })
+        Ok(RemittanceMatches { payments: payments.collect(), next: found.next })
     });
     found.await
 }
@@ -236,7 +236,9 @@ fn render_text_matches(session: &Session, payments: &[(Transfer, String)]) -> Ma
 /// Renders the customers page before any search.
 pub(super) async fn start(session: &Session) -> Markup {
     let strings = &session.messages().staff;
-    let opening = super::opening_form::open_form(session, None, super::forms::FormInput::default()).await;
+    let opening =
+        super::opening_form::render_account_opening_form(session, None, super::forms::FormInput::default())
+            .await;
     html! {
         p { (strings.search_help) }
         form method="get" action="/console/search" {

@@ -2,12 +2,12 @@
 //! erasing a customer.
 //!
 //! Every method blocks, and sends its requests as the user, so they are authorised where they are executed.
-//! The exception is [`UserWorkflows::file_report`], which reads the node's own copy of a file: its caller checks
+//! The exception is [`UserWorkflows::build_file_status_report`], which reads the node's own copy of a file: its caller checks
 //! the permission to read files.
 
 pub mod general_ledger;
 
-use super::background_jobs::lock_draft;
+use super::background_jobs::lock_file_registration;
 use super::files::load_rules;
 use crate::host::User;
 use fen_access::role::Permission;
@@ -15,7 +15,7 @@ use fen_api::Network;
 use fen_book::payment_files::{BatchEntry, BatchOrder, BatchState};
 use fen_book::{AccountId, TransferId};
 use fen_connection::{Connection, ConnectionError, ErrorCode};
-use fen_paper::{DocumentError, DocumentSettings, DocumentSource, Fonts, StatementDays};
+use fen_paper::{DocumentError, DocumentSettings, DocumentSource, Fonts, StatementDateRange};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ledger::LedgerError;
 use fen_payments::run::RunError;
@@ -93,7 +93,7 @@ impl From<PaymentFilesError> for ServiceError {
 #[derive(Clone, Copy, Debug)]
 pub enum DocumentSubject {
     /// The statement of an account for a range of days.
-    Statement(u128, StatementDays),
+    Statement(u128, StatementDateRange),
     /// The schedule of a loan.
     Schedule(u128),
     /// The reminder for a loan that is past due.
@@ -224,7 +224,7 @@ impl UserWorkflows {
         let (uploads, name) = (UploadDirectory::in_dir(directory), new_id());
         let (books, by) = (&*self.user.books, self.user.principal.as_str());
         let submitted = run_at_low_priority(|| {
-            let _draft = lock_draft();
+            let _draft = lock_file_registration();
             let path = uploads
                 .store(name, content)
                 .map_err(|error| FileStoreError::Io(uploads.path(name), error))?;
@@ -283,7 +283,11 @@ impl UserWorkflows {
     }
 
     /// Returns the outcome of each item of a file that this node stores.
-    pub fn file_report(&self, key: u128, format: ReportFormat) -> Result<Download, ServiceError> {
+    pub fn build_file_status_report(
+        &self,
+        key: u128,
+        format: ReportFormat,
+    ) -> Result<Download, ServiceError> {
         let (extension, media_type) = match format {
             ReportFormat::Csv => ("csv", "text/csv; charset=utf-8"),
             ReportFormat::Ndjson => ("ndjson", "application/x-ndjson"),

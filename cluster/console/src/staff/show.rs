@@ -4,10 +4,10 @@ use crate::bank_settings::BankSettings;
 use crate::components::{StatusTone, render_badge};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, Severity};
-use crate::names::name_placeholder;
+use crate::layout::{self, MessageSeverity};
+use crate::names::customer_name_placeholder;
 use crate::session::Session;
-use crate::sum_cache::CachedSum;
+use crate::sum_cache::CachedAggregate;
 use axum::extract::Query;
 use fen_book::{AccountId, BusinessDate, Transfer, TransferFlags};
 use fen_terms::Day;
@@ -36,14 +36,14 @@ pub(super) fn query_param<'a>(query: &'a PageQuery, name: &str) -> &'a str {
 }
 
 /// Parses a date in the query string. Returns `None` if it is absent.
-pub(super) fn query_day(query: &PageQuery, name: &str) -> Result<Option<Day>, Error> {
+pub(super) fn parse_date_query_param(query: &PageQuery, name: &str) -> Result<Option<Day>, Error> {
     let text = Some(query_param(query, name)).filter(|text| !text.is_empty());
     let invalid = || Error::bad_request(MessageCatalog::current().staff.invalid_date);
     text.map(|text| Day::parse(text).ok_or_else(invalid)).transpose()
 }
 
 /// Fetches the business date. Returns `None` if the ledger has none yet.
-pub(super) async fn business_day(session: &Session) -> Result<Option<Day>, Error> {
+pub(super) async fn fetch_business_date(session: &Session) -> Result<Option<Day>, Error> {
     let status = session.query_ledger(|connection| connection.day_end_status()).await?;
     Ok(status.business_date.and_then(|date| Day::from_number(date.get())))
 }
@@ -55,7 +55,7 @@ pub(super) fn previous_month_end(day: Day) -> Option<Day> {
 }
 
 /// Parses an id in a URL path.
-pub(super) fn path_id(text: &str) -> Result<u128, Error> {
+pub(super) fn parse_path_id(text: &str) -> Result<u128, Error> {
     parse_id(text).map_err(|_| Error::not_found(fill!(MessageCatalog::current().staff.malformed_id, text)))
 }
 
@@ -98,13 +98,13 @@ pub(super) fn account_with_holder(account: AccountId) -> Markup {
         fen_ledger::control_role(account).or(fen_ledger::deposit_role(account)).is_none();
     html! {
         (account_link(account))
-        @if is_customer_account && holder != u64::MAX { (name_placeholder(holder)) }
+        @if is_customer_account && holder != u64::MAX { (customer_name_placeholder(holder)) }
     }
 }
 
 /// Renders an account's holder and balance, for rejection and confirmation pages. Empty if the account cannot
 /// be read.
-pub(super) async fn account_summary(session: &Session, number: u128) -> Markup {
+pub(super) async fn render_holder_and_balance(session: &Session, number: u128) -> Markup {
     let found = session
         .query_ledger(move |connection| connection.account(AccountId::new(number)))
         .await
@@ -129,7 +129,7 @@ pub(super) fn message_with_customer_names(message: &str) -> Markup {
         @for (index, token) in tokens.iter().enumerate() {
             @if index > 0 { " " }
             (token)
-            @if let Some(customer) = customer_at(index) { (name_placeholder(customer)) }
+            @if let Some(customer) = customer_at(index) { (customer_name_placeholder(customer)) }
         }
     }
 }
@@ -144,7 +144,7 @@ pub(super) fn account_link(account: AccountId) -> Markup {
 
 /// Renders a customer with their name.
 pub(super) fn customer_link(number: u64) -> Markup {
-    html! { (render_link(&format!("/console/customers/{number}"), &number.to_string())) (name_placeholder(number)) }
+    html! { (render_link(&format!("/console/customers/{number}"), &number.to_string())) (customer_name_placeholder(number)) }
 }
 
 pub(super) fn loan_link(loan: u128) -> Markup {
@@ -154,7 +154,7 @@ pub(super) fn loan_link(loan: u128) -> Markup {
 /// Returns a loan product's name, or its number if the bank has not named it.
 pub(super) fn product_name(product: &str) -> String {
     let numbered = || format!("{} {product}", MessageCatalog::current().staff.product);
-    BankSettings::current().loan_product(product).map_or_else(numbered, str::to_owned)
+    BankSettings::current().loan_product_name(product).map_or_else(numbered, str::to_owned)
 }
 
 /// Renders a link to a loan product.
@@ -163,10 +163,10 @@ pub(super) fn product_link(product: &str) -> Markup {
 }
 
 /// Renders the problems in the bank's settings files, if there are any.
-pub(super) fn settings_errors() -> Markup {
+pub(super) fn render_settings_errors() -> Markup {
     let settings = BankSettings::current();
     html! { @if !settings.errors.is_empty() {
-        (layout::render_message(Severity::Warning, &html! { @for error in &settings.errors { p { (error) } } }))
+        (layout::render_message(MessageSeverity::Warning, &html! { @for error in &settings.errors { p { (error) } } }))
     } }
 }
 
@@ -187,13 +187,13 @@ pub(super) fn arrears_badge(days_past_due: u32) -> Markup {
 }
 
 /// Renders a loan's status as a badge: its arrears while it is active, and otherwise its state.
-pub(super) fn loan_status(loan: &LoanResponse) -> Markup {
+pub(super) fn loan_status_badge(loan: &LoanResponse) -> Markup {
     if loan.state == "active" { arrears_badge(loan.days_past_due) } else { status_badge(&loan.state) }
 }
 
 /// Renders a section that could not be loaded, so that the rest of its page remains usable.
 pub(super) fn unavailable_section(error: &Error) -> Markup {
-    layout::render_message(Severity::Warning, &html! { p { (error.message()) } })
+    layout::render_message(MessageSeverity::Warning, &html! { p { (error.message()) } })
 }
 
 /// Renders a link to a transfer. Empty for the bank's internal transfers, whose ids mean nothing to users.
@@ -231,13 +231,17 @@ pub(super) fn render_counterparty(party: AccountId) -> Markup {
 
 /// Renders an aggregate over all accounts or loans. While newer values are being computed, the page shows a
 /// notice and refreshes automatically.
-pub(super) fn cached_aggregate<T>(id: &str, sum: &CachedSum<T>, render: impl FnOnce(&T) -> Markup) -> Markup {
+pub(super) fn render_cached_aggregate<T>(
+    id: &str,
+    sum: &CachedAggregate<T>,
+    render: impl FnOnce(&T) -> Markup,
+) -> Markup {
     let strings = &MessageCatalog::current().staff;
     let seconds = sum.value_with_age.as_ref().map_or(0, |(_, age)| age.as_secs());
     html! {
         div id=(id) data-live=[sum.is_refreshing.then_some("soon")] {
             @if sum.is_refreshing {
-                (layout::render_message(Severity::Warning, &html! { p role="status" {
+                (layout::render_message(MessageSeverity::Warning, &html! { p role="status" {
                     @if sum.value_with_age.is_some() { (fill!(strings.refreshing, seconds)) } @else { (strings.calculating) }
                 } }))
                 noscript { meta http-equiv="refresh" content="2"; }
@@ -269,7 +273,7 @@ pub(super) fn format_loan_price(loan: &LoanResponse) -> String {
 }
 
 /// Describes a card payment or a payment with another bank. The latter links to its page, if the address is known.
-fn describe_external(transfer: &Transfer) -> Option<Markup> {
+fn describe_external_payment(transfer: &Transfer) -> Option<Markup> {
     let Some((name, payment)) = interbank::describe_interbank_payment(transfer) else {
         return interbank::describe_card_payment(transfer).map(|name| html! { (display_term(name)) });
     };
@@ -286,7 +290,7 @@ pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
         &format!("/console/transfers/{}", format_id(transfer.pending_id.get())),
         strings.reservation,
     );
-    let external = describe_external(transfer);
+    let external = describe_external_payment(transfer);
     if flags.contains(TransferFlags::PENDING) {
         html! { (strings.reserved) @if let Some(external) = external { ": " (external) } }
     } else if let Some(external) = external.filter(|_| !flags.contains(TransferFlags::VOID_PENDING_TRANSFER))

@@ -1,9 +1,9 @@
 //! Standing instructions of an account: recurring payments that run until they are cancelled.
 
-use super::files::{self, acting_user, user_field, with_payment_files};
+use super::files::{self, acting_user, render_name_field_if_anonymous, with_payment_files};
 use super::forms::{self, FieldKind, FormError, FormInput, PageResult, render_rejected_form_page};
 use super::payee;
-use super::show::{self, path_id};
+use super::show::{self, parse_path_id};
 use crate::error::Error;
 use crate::i18n::{People, fill};
 use crate::layout::{self, TableColumn, render_stacking_table};
@@ -40,7 +40,7 @@ fn frequency_label(labels: &People, name: &str) -> &'static str {
 }
 
 /// Returns whether the user may create standing instructions in this console.
-pub(super) fn may_create(session: &Session) -> bool {
+pub(super) fn may_create_standing_instructions(session: &Session) -> bool {
     session.has_permission(Permission::SubmitFiles) && session.host.files_directory().is_some()
 }
 
@@ -80,7 +80,7 @@ pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]
             .find(|(_, unit, every)| instruction.every == Period { unit: *unit, every: *every });
         let cancel = html! {
             input type="hidden" name="name" value=(instruction.name);
-            (user_field(session))
+            (render_name_field_if_anonymous(session))
             button.plain { (labels.cancel) }
         };
         let action =
@@ -90,7 +90,7 @@ pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]
             html! { (amount.unwrap_or_default()) },
             html! { (period.map_or("", |(name, ..)| frequency_label(labels, name))) },
             show::render_date_cell(show::format_business_date(instruction.first_on)),
-            html! { @if may_create(session) { (layout::render_post_form(session, &action, &cancel)) } },
+            html! { @if may_create_standing_instructions(session) { (layout::render_post_form(session, &action, &cancel)) } },
         ]
     };
     html! { h2 { (labels.standing_instructions) } (render_stacking_table(&columns, &instructions.iter().map(row).collect::<Vec<_>>())) }
@@ -112,7 +112,7 @@ pub(super) fn render_standing_order_form(
         (input.render_select(labels.frequency, "every", &choices, "month"))
         (input.render_optional_field(labels.first_payment, "from", FieldKind::Date, ""))
         (input.render_optional_field(labels.last_payment, "until", FieldKind::Date, ""))
-        (user_field(session))
+        (render_name_field_if_anonymous(session))
         button { (labels.standing_create) }
     };
     layout::render_post_form(session, &format!("/console/accounts/{account}/standing"), &fields)
@@ -143,14 +143,14 @@ fn build_standing_order_item(
 
 pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().people);
-    let (from, name) = (path_id(&account)?, posted.id()?);
+    let (from, name) = (parse_path_id(&account)?, posted.id()?);
     let back_url = format!("/console/accounts/{}", format_id(from));
     let parsed = payee::resolve_payee_account(&posted)
         .await?
         .and_then(|to| Ok((to, build_standing_order_item(&posted, from, to)?)));
     let reject = async |invalid: &FormError| {
         let ledger = posted.parse_number("ledger").unwrap_or(0);
-        let payer = show::account_summary(session, from).await;
+        let payer = show::render_holder_and_balance(session, from).await;
         let form = html! { (payer) (render_standing_order_form(session, &account, ledger, FormInput::from_rejected_form(&posted, invalid))) };
         Ok(render_rejected_form_page(session, labels.standing_new, &back_url, invalid, &form))
     };
@@ -195,7 +195,7 @@ pub(super) async fn cancel_standing_order(Path(account): Path<String>, posted: P
         (posted.field_text("name").to_owned(), acting_user(&posted), files::files_directory(session)?);
     let cancelled =
         with_payment_files(session, directory, move |bank| bank.cancel_standing(&name, &by)).await?;
-    let back_url = format!("/console/accounts/{}", format_id(path_id(&account)?));
+    let back_url = format!("/console/accounts/{}", format_id(parse_path_id(&account)?));
     match cancelled {
         Ok(_) => Ok(redirect_with_flash(session, &back_url, labels.standing_cancelled)),
         Err(error) => Ok(render_rejected_form_page(

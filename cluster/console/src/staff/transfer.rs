@@ -7,10 +7,10 @@ use super::forms::{
     render_rejected_form_page, run_action,
 };
 use super::payee;
-use super::payment_forms::reservation_forms;
-use super::payment_forms::{pay_form, reserve_form};
+use super::payment_forms::render_post_and_void_forms;
+use super::payment_forms::{render_payment_form, render_reserve_funds_form};
 use super::show::format_timestamp;
-use super::show::{self, path_id};
+use super::show::{self, parse_path_id};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, MessageTemplate, fill};
 use crate::layout::{self, render_key_metrics};
@@ -107,7 +107,7 @@ async fn send(
 
 pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff);
-    let payer = path_id(&from)?;
+    let payer = parse_path_id(&from)?;
     let payee_id = payee::resolve_payee_account(&posted).await?;
     let minor = forms::parse_positive_amount(
         posted.field_text("amount"),
@@ -124,7 +124,8 @@ pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: Posted
             (labels.from, show::account_with_holder(AccountId::new(payer))),
             (labels.to, show::account_with_holder(AccountId::new(*to))),
         ]);
-        if let Some(confirmation) = forms::confirm_first(&posted, (&pages.0, &pages.1), (&summary, &warnings))
+        if let Some(confirmation) =
+            forms::confirmation_page_if_needed(&posted, (&pages.0, &pages.1), (&summary, &warnings))
         {
             return Ok(confirmation);
         }
@@ -135,11 +136,11 @@ pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: Posted
     // A payment that awaits approval is later posted under the same id.
     let is_accepted = result.as_ref().map_or_else(|error| error.proposal().is_some(), Result::is_ok);
     if let Some(payment_id) = payment_id.filter(|_| is_accepted) {
-        payee::save_purpose(&posted, payer, payment_id).await?;
+        payee::save_payment_purpose(&posted, payer, payment_id).await?;
     }
     let result = result?;
     respond_to_payment_form(&posted, &from, result, labels.paid, |input, ledger| {
-        (labels.pay, pay_form(session, &from, ledger, input))
+        (labels.pay, render_payment_form(session, &from, ledger, input))
     })
     .await
 }
@@ -147,7 +148,7 @@ pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: Posted
 /// Handles a cash deposit or withdrawal.
 pub(super) async fn handle_cash_form(Path(account): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff);
-    let (account_id, direction) = (path_id(&account)?, posted.field_text("way"));
+    let (account_id, direction) = (parse_path_id(&account)?, posted.field_text("way"));
     let parties = forms::id(&posted, "cash")
         .map(|bank| if direction == "in" { (bank, account_id) } else { (account_id, bank) });
     let payment_input = parties.and_then(|parties| PaymentInput::from_form(&posted, parties, None));
@@ -168,7 +169,7 @@ pub(super) async fn handle_reservation_form(Path(from): Path<String>, posted: Po
         "" => Ok(0),
         hours => hours.parse::<u32>().map_err(|_| FormError::for_field("hours", labels.invalid_count)),
     };
-    let from_id = path_id(&from)?;
+    let from_id = parse_path_id(&from)?;
     let payee_id = payee::resolve_payee_account(&posted).await?;
     let payment_input = hours.and_then(|hours| {
         PaymentInput::from_form(&posted, (from_id, payee_id?), Some(u64::from(hours) * 3_600))
@@ -178,7 +179,7 @@ pub(super) async fn handle_reservation_form(Path(from): Path<String>, posted: Po
         &from,
         send(&posted, payment_input).await?,
         labels.reserved_for,
-        |input, ledger| (labels.reserve, reserve_form(session, &from, ledger, input)),
+        |input, ledger| (labels.reserve, render_reserve_funds_form(session, &from, ledger, input)),
     )
     .await
 }
@@ -205,7 +206,7 @@ async fn respond_to_payment_form(
         Err(invalid) => {
             let ledger = posted.parse_number("ledger").unwrap_or(0);
             let (title, form) = form(FormInput::from_rejected_form(posted, &invalid), ledger);
-            let form = html! { (show::account_summary(&posted.session, path_id(from)?).await) (form) };
+            let form = html! { (show::render_holder_and_balance(&posted.session, parse_path_id(from)?).await) (form) };
             Ok(render_rejected_form_page(
                 &posted.session,
                 title,
@@ -220,7 +221,7 @@ async fn respond_to_payment_form(
 pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) -> PageResult {
     let started_at = Instant::now();
     let labels = &session.messages().staff;
-    let number = path_id(&raw_id)?;
+    let number = parse_path_id(&raw_id)?;
     let found = session.query_ledger(move |connection| {
         let found = connection.transfer(TransferId::new(number))?;
         // Check whether the transfer was reversed, or whether a reservation is still open.
@@ -239,7 +240,7 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
         return Err(Error::not_found(fill!(labels.no_payment, payment = raw_id)));
     };
     let purpose = session
-        .query_customers(move |file| file.lookup_payment_purposes(&[text_key(number)]))
+        .query_customer_file(move |file| file.lookup_payment_purposes(&[text_key(number)]))
         .await
         .ok()
         .flatten();
@@ -256,8 +257,8 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
         @if !transfer.flags.contains(TransferFlags::PENDING) {
             (documents::render_document_links(&[(format!("/console/transfers/{raw_id}/receipt.pdf"), session.messages().people.receipt_pdf)]))
         }
-        @if is_open { (reservation_forms(&session, &raw_id)) }
-        @if reversal.is_none() { (reverse_form(&session, &transfer)) }
+        @if is_open { (render_post_and_void_forms(&session, &raw_id)) }
+        @if reversal.is_none() { (render_payment_reversal_form(&session, &transfer)) }
     };
     let title =
         if transfer.flags.contains(TransferFlags::PENDING) { labels.reservation } else { labels.payment };
@@ -267,9 +268,10 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
 /// Renders the user who requested a payment. The lookup may scan far back in history, so the page does not
 /// wait for it.
 async fn render_requester(session: &Session, number: u128, started_at: Instant) -> Markup {
-    let lookup = session.slow_lookup((format!("requester of {number}"), started_at), move |connection| {
-        Ok(connection.requested_by(vec![TransferId::new(number)])?.pop().flatten())
-    });
+    let lookup = session
+        .cached_history_lookup((format!("requester of {number}"), started_at), move |connection| {
+            Ok(connection.requested_by(vec![TransferId::new(number)])?.pop().flatten())
+        });
     let Ok(lookup) = lookup.await else { return html! {} };
     html! {
         p #asker data-live=[lookup.is_refreshing.then_some("soon")] {
@@ -301,7 +303,7 @@ async fn render_transfer_details(session: &Session, transfer: &Transfer) -> Mark
 }
 
 /// Renders the form that reverses a payment. Loan events are reversed on the loan's page instead.
-fn reverse_form(session: &Session, transfer: &Transfer) -> Markup {
+fn render_payment_reversal_form(session: &Session, transfer: &Transfer) -> Markup {
     let labels = &session.messages().staff;
     let is_plain = fen_ledger::loan_posting(transfer).is_none()
         && !transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER));
@@ -325,7 +327,7 @@ fn find_reservation(connection: &dyn Connection, number: u128) -> Result<Transfe
 
 pub(super) async fn post_reservation(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
     let labels = &posted.session.messages().staff;
-    let (number, amount) = (path_id(&raw_id)?, posted.field_text("amount").to_owned());
+    let (number, amount) = (parse_path_id(&raw_id)?, posted.field_text("amount").to_owned());
     let result = run_action(&posted.session, move |connection| {
         let reserved = find_reservation(connection, number)?;
         let ledger = reserved.ledger.get();
@@ -350,7 +352,7 @@ pub(super) async fn post_reservation(Path(raw_id): Path<String>, posted: PostedF
 
 pub(super) async fn void_reservation(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
     let labels = &posted.session.messages().staff;
-    let number = path_id(&raw_id)?;
+    let number = parse_path_id(&raw_id)?;
     let result = run_action(&posted.session, move |connection| {
         let reserved = find_reservation(connection, number)?;
         let (_, release) = payment::build_void_transfer(number);
@@ -368,7 +370,7 @@ pub(super) async fn void_reservation(Path(raw_id): Path<String>, posted: PostedF
 
 pub(super) async fn reverse_transfer(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
     let labels = &posted.session.messages().staff;
-    let number = path_id(&raw_id)?;
+    let number = parse_path_id(&raw_id)?;
     let result = run_action(&posted.session, move |connection| {
         let paid = connection.transfer(TransferId::new(number))?;
         let paid = paid

@@ -5,7 +5,7 @@ use super::show::{self, PageQuery, query_param};
 use crate::bank_settings::BankSettings;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, Severity, TableColumn, render_scrolling_table};
+use crate::layout::{self, MessageSeverity, TableColumn, render_scrolling_table};
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
 use axum::extract::Path;
@@ -62,7 +62,7 @@ pub(super) async fn trial_balance_page(session: Session, requested: PageQuery) -
         p.quiet {
             @match as_of { Some(day) => { (labels.at_end_of) " " (show::format_business_date(day)) }, None => { (labels.current_balances) " " (today) } }
         }
-        (show::cached_aggregate("sums", &sum, |lines| render_trial_balance(labels, lines, query_param(&requested, "as_of"))))
+        (show::render_cached_aggregate("sums", &sum, |lines| render_trial_balance(labels, lines, query_param(&requested, "as_of"))))
     };
     Ok(layout::render_page(&session, labels.trial_balance, &body).into_response())
 }
@@ -73,7 +73,7 @@ fn deposit_role(line: &TrialBalanceLine) -> Option<DepositRole> {
 }
 
 /// Returns the name of an account code, with the chart's account if the code is mapped to one.
-fn code_name(labels: &Staff, code: u16) -> String {
+fn account_code_label(labels: &Staff, code: u16) -> String {
     let numbered = format!("{} {code}", labels.account_code);
     let settings = BankSettings::current();
     let account = |chart: &fen_accounting::Chart| {
@@ -89,9 +89,9 @@ fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str)
     let sums = totals_by_ledger(lines);
     let is_balanced = sums.iter().all(|(_, debits, credits)| debits == credits);
     let (tone, summary) = if is_balanced {
-        (Severity::Success, labels.balanced)
+        (MessageSeverity::Success, labels.balanced)
     } else {
-        (Severity::Error, labels.not_balanced)
+        (MessageSeverity::Error, labels.not_balanced)
     };
     let columns = [
         TableColumn::Text(labels.accounts),
@@ -106,7 +106,7 @@ fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str)
         let name = match (line.role, deposit_role(line)) {
             (Some(role), _) => format!("{}: {}", labels.loans, show::display_term(role)),
             (None, Some(role)) => show::display_term(role.name()),
-            (None, None) => code_name(labels, line.code),
+            (None, None) => account_code_label(labels, line.code),
         };
         let sum = |sum: Total| show::render_link(&to, &format_total(line.ledger, sum));
         vec![
@@ -230,6 +230,6 @@ pub(super) async fn line_accounts_page(
             p { (show::render_link(&format!("/console/trial-balance/{ledger}/{code}?as_of={day}&after={next}"), session.messages().frame.next)) }
         }
     };
-    let title = format!("{}, {}", code_name(labels, code), currency(ledger));
+    let title = format!("{}, {}", account_code_label(labels, code), currency(ledger));
     Ok(layout::render_page(&session, &title, &body).into_response())
 }

@@ -33,9 +33,9 @@ impl DirectoryMachine {
             let change = DirectoryChange::decode(&entry_batch.body).map_err(newer_release_error)?;
             if let Some(event) = SplitEvent::from_change(&change) {
                 if self.directory.has_balancer() {
-                    self.directory.follow_split(event);
+                    self.directory.apply_primary_split_event(event);
                 }
-            } else if change.is_followed() {
+            } else if change.is_replicated_to_standby() {
                 // A change that the primary rejected is rejected here too.
                 let _rejected = self.apply_change_atomically(change);
             }

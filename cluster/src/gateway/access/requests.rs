@@ -21,7 +21,7 @@ const AUDITED_REVOCATIONS_MAX: usize = 20;
 const AUDIT_LINES_PER_RESPONSE_MAX: usize = 10_000;
 
 /// Caps a query's limit at the maximum lines per response.
-fn cap_limit(query: AuditQuery) -> AuditQuery {
+fn cap_audit_query_limit(query: AuditQuery) -> AuditQuery {
     let limit = if query.limit == 0 {
         AUDIT_LINES_PER_RESPONSE_MAX
     } else {
@@ -31,14 +31,18 @@ fn cap_limit(query: AuditQuery) -> AuditQuery {
 }
 
 /// The audit log's reason for a rejected request to the customer file.
-const INVALID_DETAILS: &str = "the request to the customer file was rejected";
+const REDACTED_REJECTION_REASON: &str = "the request to the customer file was rejected";
 
 /// Records the reason for a failure in the audit stream.
-fn record_failure(error: &ServeError, is_personal: bool) {
+fn record_failure_for_audit(error: &ServeError, is_personal: bool) {
     if let Some(caller) = Caller::current() {
         // A validation error can quote a customer's details.
         let is_redacted = is_personal && matches!(error, ServeError::Rejected(_));
-        caller.record_rejection(if is_redacted { INVALID_DETAILS.to_owned() } else { error.to_string() });
+        caller.record_rejection(if is_redacted {
+            REDACTED_REJECTION_REASON.to_owned()
+        } else {
+            error.to_string()
+        });
     }
 }
 
@@ -51,31 +55,31 @@ impl Gateway {
     ) -> Result<Response<wire::AccessReply>, Status> {
         let request: AccessRequest = serde_json::from_str(json)
             .map_err(|error| Status::invalid_argument(format!("invalid access command: {error}")))?;
-        let reply = self.execute_access(request, call).await.map_err(to_grpc_status)?;
+        let reply = self.execute_access_request(request, call).await.map_err(to_grpc_status)?;
         let json = serde_json::to_string(&reply).map_err(|error| Status::internal(error.to_string()))?;
         Ok(Response::new(wire::AccessReply { json }))
     }
 
     /// Executes an access control request, and records the reason for a failure in the audit stream.
-    pub(in crate::gateway) async fn execute_access(
+    pub(in crate::gateway) async fn execute_access_request(
         &self,
         request: AccessRequest,
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
         let is_personal = matches!(request, AccessRequest::Customers(_));
-        let result = Box::pin(self.handle_access(request, call)).await;
-        result.inspect_err(|error| record_failure(error, is_personal))
+        let result = Box::pin(self.dispatch_access_request(request, call)).await;
+        result.inspect_err(|error| record_failure_for_audit(error, is_personal))
     }
 
     /// Runs a typed request to the customer file, and records the reason for a failure like
-    /// [`execute_access`](Self::execute_access).
+    /// [`execute_access_request`](Self::execute_access).
     pub(in crate::gateway) async fn audit_customer_request<T>(
         request: impl Future<Output = Result<T, ServeError>>,
     ) -> Result<T, ServeError> {
-        request.await.inspect_err(|error| record_failure(error, true))
+        request.await.inspect_err(|error| record_failure_for_audit(error, true))
     }
 
-    async fn handle_access(
+    async fn dispatch_access_request(
         &self,
         request: AccessRequest,
         call: &CallContext,
@@ -87,76 +91,79 @@ impl Gateway {
         };
         match request {
             AccessRequest::List => {
-                self.authorize_current(Operation::ReadAccess)?;
-                let directory = self.context.router.latest_directory(call.deadline).await?;
+                self.authorize_current_caller(Operation::ReadAccess)?;
+                let directory = self.context.router.read_latest_directory(call.deadline).await?;
                 let (mode, grants) =
                     (directory.access.enforcement_mode(), directory.access.grants().to_vec());
                 Ok(AccessReply::List { mode: mode.name().to_owned(), you: principal, grants })
             }
             AccessRequest::Proposals => self.list_proposals(call).await,
             AccessRequest::Audit(query) => {
-                self.authorize_current(Operation::ReadAudit)?;
-                Self::set_audit_subject(|| describe_query(&query));
-                let mut lines = self.context.audit_lines(cap_limit(query.clone())).await?;
+                self.authorize_current_caller(Operation::ReadAudit)?;
+                Self::set_audit_subject(|| describe_audit_query(&query));
+                let mut lines = self.context.local_audit_lines(cap_audit_query_limit(query.clone())).await?;
                 self.redact_customers(&mut lines, &query);
                 Ok(AccessReply::Audit(lines))
             }
             AccessRequest::AuditOfAll(query) => {
-                self.authorize_current(Operation::ReadAudit)?;
-                Self::set_audit_subject(|| describe_query(&query));
+                self.authorize_current_caller(Operation::ReadAudit)?;
+                Self::set_audit_subject(|| describe_audit_query(&query));
                 let (mut lines, unresponsive) =
-                    self.context.audit_lines_of_all(cap_limit(query.clone())).await?;
+                    self.context.cluster_audit_lines(cap_audit_query_limit(query.clone())).await?;
                 self.redact_customers(&mut lines, &query);
                 Ok(AccessReply::AuditOfAll { lines, silent: unresponsive })
             }
-            AccessRequest::Link => self.console_link(caller.as_deref()),
+            AccessRequest::Link => self.create_console_login_link(caller.as_deref()),
             AccessRequest::Customers(request) => {
                 Box::pin(self.execute_customer_json_request(request, call)).await
             }
             AccessRequest::AskedBy(ids) => {
-                self.authorize_current(Operation::ReadTransfers)?;
+                self.authorize_current_caller(Operation::ReadTransfers)?;
                 Ok(AccessReply::AskedBy(self.transfer_initiators(&parse_ids(&ids)?, call).await?))
             }
             AccessRequest::OpenedBy(ids) => {
-                self.authorize_current(Operation::ReadAccounts)?;
+                self.authorize_current_caller(Operation::ReadAccounts)?;
                 Ok(AccessReply::AskedBy(self.account_initiators(&parse_ids(&ids)?, call).await?))
             }
             AccessRequest::Order(command) => self.change_grant(command, caller.as_deref(), call).await,
             AccessRequest::RevokeCertificates { lists } => {
-                self.authorize_current(Operation::RevokeCertificates)?;
+                self.authorize_current_caller(Operation::RevokeCertificates)?;
                 self.revoke_certificates(&lists, principal, call).await
             }
             AccessRequest::Revoked => {
                 Self::set_audit_subject(|| "which certificates are revoked".to_owned());
-                self.authorize_current(Operation::RevokeCertificates)?;
-                let directory = self.context.router.latest_directory(call.deadline).await?;
+                self.authorize_current_caller(Operation::RevokeCertificates)?;
+                let directory = self.context.router.read_latest_directory(call.deadline).await?;
                 Ok(AccessReply::Revoked { lists: directory.access.revocation_lists_pem().to_owned() })
             }
             AccessRequest::Close => {
-                self.authorize_current(Operation::CloseAccess)?;
+                self.authorize_current_caller(Operation::CloseAccess)?;
                 let by = require_principal(Operation::CloseAccess)?;
                 self.change_access(AccessChange::Close { by: by.clone(), at: self.now_ms() }, call).await?;
                 tracing::warn!(%by, "grants are now enforced");
-                self.wait_for_grants(call).await?;
+                self.wait_for_grants_on_all_shards(call).await?;
                 Ok(AccessReply::Done { text: "grants are in force".to_owned() })
             }
             AccessRequest::Reason { id, reason } => {
-                self.authorize_current(Operation::ReadProposals)?;
-                self.directory_supporting(Behaviour::since(Behaviour::records_proposal_reasons), call)
-                    .await?;
+                self.authorize_current_caller(Operation::ReadProposals)?;
+                self.directory_supporting_behaviour(
+                    Behaviour::since(Behaviour::records_proposal_reasons),
+                    call,
+                )
+                .await?;
                 let by = require_principal(Operation::ReadProposals)?;
                 self.change_access(AccessChange::Reason { id, by, reason }, call).await?;
                 Ok(AccessReply::Done { text: format!("the reason is recorded with proposal {id}") })
             }
             AccessRequest::Withdraw { id } => {
-                self.authorize_current(Operation::DecideProposal)?;
+                self.authorize_current_caller(Operation::DecideProposal)?;
                 let by = require_principal(Operation::DecideProposal)?;
-                self.may_withdraw(id, &by, call).await?;
+                self.check_may_withdraw(id, &by, call).await?;
                 self.change_access(AccessChange::Withdraw { id, by, at: self.now_ms() }, call).await?;
                 Ok(AccessReply::Done { text: format!("proposal {id} is withdrawn") })
             }
             AccessRequest::Release { id, hash } => {
-                self.authorize_current(Operation::DecideProposal)?;
+                self.authorize_current_caller(Operation::DecideProposal)?;
                 Box::pin(self.approve_proposal(id, hash, require_principal(Operation::DecideProposal)?, call))
                     .await
             }
@@ -185,7 +192,7 @@ impl Gateway {
 
     /// Creates a login link to this node's console for the caller. A certificate is required, because a link
     /// login must not outlive a token.
-    fn console_link(&self, caller: Option<&Caller>) -> Result<AccessReply, ServeError> {
+    fn create_console_login_link(&self, caller: Option<&Caller>) -> Result<AccessReply, ServeError> {
         let certificate = caller.and_then(|caller| caller.certificate.as_ref());
         if let Some(caller) = caller {
             let serial = certificate.map_or("", |certificate| certificate.serial_hex());
@@ -201,8 +208,10 @@ impl Gateway {
             console.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
         let principal =
             caller.and_then(|caller| caller.principal.as_ref()).map(Principal::to_string).unwrap_or_default();
-        let link =
-            self.context.logins.link_with_certificate(&principal, certificate.map(CertificateId::as_str));
+        let link = self
+            .context
+            .logins
+            .issue_link_for_certificate(&principal, certificate.map(CertificateId::as_str));
         Ok(AccessReply::Link { url: format!("{console}{link}") })
     }
 
@@ -218,16 +227,17 @@ impl Gateway {
         if let Some(caller) = caller {
             caller.record_operation(Operation::Grant, || command.to_string());
         }
-        self.authorize_current(Operation::Grant)?;
+        self.authorize_current_caller(Operation::Grant)?;
         if let AccessCommand::Grant { scope, role, .. } = &command
             && (scope.per_day.is_some() || *role == Role::Relay)
         {
             // A node of an earlier release would ignore the daily limit or not know the role.
-            self.directory_supporting(Behaviour::since(Behaviour::supports_extended_grants), call).await?;
+            self.directory_supporting_behaviour(Behaviour::since(Behaviour::supports_extended_grants), call)
+                .await?;
         }
         let (by, at) = (caller.and_then(|caller| caller.principal.clone()), self.now_ms());
         let is_enforced =
-            self.context.router.latest_directory(call.deadline).await?.access.enforcement_mode()
+            self.context.router.read_latest_directory(call.deadline).await?.access.enforcement_mode()
                 == EnforcementMode::Closed;
         if let (true, Some(caller), Some(by)) = (is_enforced, caller, &by) {
             let proposal = Proposal::new(Operation::Grant, command.to_string(), content, by.clone(), at);
@@ -246,7 +256,7 @@ impl Gateway {
         self.change_access(AccessChange::Order { order: command, by: by.clone(), at, proposal: None }, call)
             .await?;
         tracing::info!(by = ?by.map(|by| by.to_string()), order = text, "grants changed");
-        self.wait_for_grants(call).await?;
+        self.wait_for_grants_on_all_shards(call).await?;
         Ok(AccessReply::Done { text })
     }
 
@@ -269,7 +279,7 @@ impl Gateway {
                     .to_owned(),
             ));
         }
-        let directory = self.context.router.latest_directory(call.deadline).await?;
+        let directory = self.context.router.read_latest_directory(call.deadline).await?;
         let (before, given) =
             (directory.access.revocation_lists_pem().to_owned(), newest_crls(lists).map_err(to_rejection)?);
         let merged = newest_crls(&format!("{before}\n{given}")).map_err(to_rejection)?;
@@ -320,7 +330,7 @@ fn parse_ids(ids: &[String]) -> Result<Vec<u128>, ServeError> {
 const SUBJECT_KINDS: [&str; 6] = ["account", "customer", "loan", "proposal", "receivable", "transfer"];
 
 /// Describes an audit query, for recording in the audit stream.
-fn describe_query(query: &AuditQuery) -> String {
+fn describe_audit_query(query: &AuditQuery) -> String {
     // An id is preceded by its kind, if anything. Any other text may be a customer's name.
     let id = query.about.split_once(' ').filter(|(kind, _)| SUBJECT_KINDS.contains(kind));
     let id = id.map_or(query.about.as_str(), |(_, id)| id);

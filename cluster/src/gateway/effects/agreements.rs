@@ -2,7 +2,7 @@
 //! receivables.
 
 use super::{VisibleAccountsAndLoans, account_label, format_amount};
-use crate::gateway::microfinance::describe_change;
+use crate::gateway::microfinance::describe_microfinance_change;
 use fen_access::request::ProposalEffect;
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::deposit::sweep::Sweep;
@@ -24,7 +24,7 @@ fn saturating_to_i128(amount: Amount) -> i128 {
 }
 
 /// Describes the payments that a spending rule allows.
-fn describe_rule(rule: &Value, ledger: u32) -> String {
+fn describe_spending_rule(rule: &Value, ledger: u32) -> String {
     let sums = [("payment_max", "a payment"), ("day_max", "a day"), ("total_max", "in total")];
     let sum = |(name, label): (&str, &str)| {
         let minor = rule[name].as_str()?.parse().ok()?;
@@ -67,7 +67,7 @@ impl VisibleAccountsAndLoans {
     /// Describes an account's current spending rule.
     fn describe_current_rule(&self, account: u128, ledger: u32) -> String {
         let rule = self.rules.get(&account).filter(|rule| !rule["spent"].is_null());
-        rule.map_or_else(|| "none".to_owned(), |rule| describe_rule(rule, ledger))
+        rule.map_or_else(|| "none".to_owned(), |rule| describe_spending_rule(rule, ledger))
     }
 
     /// Returns the effects of one agreement operation.
@@ -84,7 +84,7 @@ impl VisibleAccountsAndLoans {
                 )]
             }
             AgreementAction::SetRule(rule) => {
-                let after = describe_rule(&rule_to_json(rule), ledger);
+                let after = describe_spending_rule(&rule_to_json(rule), ledger);
                 vec![build_effect(
                     format!("spending rule of {name}"),
                     self.describe_current_rule(account, ledger),
@@ -116,7 +116,7 @@ impl VisibleAccountsAndLoans {
                 vec![build_effect(format!("hold {reference} on {name}"), hold, after)]
             }
             AgreementAction::Microfinance(action) => {
-                let (subject, before, after) = describe_change(action, order.account_id, ledger);
+                let (subject, before, after) = describe_microfinance_change(action, order.account_id, ledger);
                 vec![build_effect(subject, before, after)]
             }
             AgreementAction::ReopenPeriod { from } => {

@@ -8,7 +8,7 @@ use fen_book::{Amount, LedgerCode, Transfer, TransferFlags};
 use fen_terms::shown::{currency, unsigned_money};
 use std::collections::BTreeMap;
 
-pub(super) fn format_sum(ledger: u32, amount: Amount) -> String {
+pub(super) fn format_unsigned_amount(ledger: u32, amount: Amount) -> String {
     format!("{} {}", unsigned_money(ledger, amount.get()), currency(ledger))
 }
 
@@ -20,9 +20,9 @@ fn describe_parties(transfer: &Transfer) -> String {
 
 /// Describes a reservation, and the totals of its chain if there are any.
 pub(super) fn describe_reservation(reservation: &Transfer, chain: &[(LedgerCode, Amount)]) -> String {
-    let amount = format_sum(reservation.ledger.get(), reservation.amount);
+    let amount = format_unsigned_amount(reservation.ledger.get(), reservation.amount);
     let totals: Vec<String> =
-        chain.iter().map(|(ledger, amount)| format_sum(ledger.get(), *amount)).collect();
+        chain.iter().map(|(ledger, amount)| format_unsigned_amount(ledger.get(), *amount)).collect();
     let totals =
         if totals.is_empty() { String::new() } else { format!(", its chain {}", totals.join(" and ")) };
     format!("reservation {} is {amount} {}{totals}", reservation.id, describe_parties(reservation))
@@ -67,7 +67,7 @@ impl VisibleAccountsAndLoans {
                 omitted.push(ProposalEffect {
                     what: format!("payment {}", describe_parties(&payment)),
                     before: "none".to_owned(),
-                    after: format_sum(payment.ledger.get(), Amount::new(amount.unsigned_abs())),
+                    after: format_unsigned_amount(payment.ledger.get(), Amount::new(amount.unsigned_abs())),
                 });
             }
         }

@@ -78,8 +78,8 @@ impl BacklogGate {
                 shards.push(LedShard {
                     group: proposer.group().id().0,
                     applied: status.applied.map_or(0, |position| position.index),
-                    has_long_queue: proposer.waiting_kib() >= LONG_QUEUE_KIB
-                        || proposer.waiting_commands() >= LONG_QUEUE_COMMANDS,
+                    has_long_queue: proposer.pending_command_memory_kib() >= LONG_QUEUE_KIB
+                        || proposer.queued_command_count() >= LONG_QUEUE_COMMANDS,
                 });
             }
         }

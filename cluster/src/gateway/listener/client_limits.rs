@@ -55,7 +55,7 @@ pub(super) struct ConnectionPermit {
     client: Arc<ClientUsage>,
 }
 
-fn client_key(address: IpAddr) -> IpAddr {
+fn address_limit_key(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V4(address) => IpAddr::V4(address),
         IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
@@ -82,7 +82,7 @@ impl ClientLimiter {
 
     /// Admits a connection, unless its address has reached the limit.
     pub(super) fn admit_connection(&self, from: IpAddr) -> Option<ConnectionPermit> {
-        let address = client_key(from);
+        let address = address_limit_key(from);
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
         let client = clients.entry(address).or_default().clone();
         if client.connections.load(Ordering::Relaxed) >= self.current_limits().connections_max {

@@ -53,7 +53,7 @@ impl Default for ClientTimeouts {
 }
 
 impl ClientTimeouts {
-    fn timeout_error(self) -> NetError {
+    fn handshake_timeout_error(self) -> NetError {
         NetError::Timeout { milliseconds: u64::try_from(self.handshake.as_millis()).unwrap_or(u64::MAX) }
     }
 }
@@ -192,7 +192,7 @@ impl ConnectionHandler {
                 () = handshake.as_mut(), if !has_preface => {
                     has_preface = bytes_read.load(Ordering::Relaxed) >= HTTP2_PREFACE_BYTES;
                     if !has_preface {
-                        return Err(self.timeouts.timeout_error());
+                        return Err(self.timeouts.handshake_timeout_error());
                     }
                 }
                 error = revoked.as_mut() => return Err(error),
@@ -211,7 +211,7 @@ impl ConnectionHandler {
     ) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
         let Some(acceptor) = &self.acceptor else { return Ok((transport, None)) };
         let accepted = tokio::time::timeout(self.timeouts.handshake, acceptor.accept(transport)).await;
-        let (transport, client) = accepted.map_err(|_elapsed| self.timeouts.timeout_error())??;
+        let (transport, client) = accepted.map_err(|_elapsed| self.timeouts.handshake_timeout_error())??;
         Ok((transport, Some(client)))
     }
 }
@@ -222,7 +222,7 @@ fn classify_connection_error(
     timeouts: ClientTimeouts,
 ) -> NetError {
     match error.downcast_ref::<hyper::Error>() {
-        Some(error) if error.is_timeout() => timeouts.timeout_error(),
+        Some(error) if error.is_timeout() => timeouts.handshake_timeout_error(),
         Some(error) if error.is_parse() => NetError::Malformed("no HTTP"),
         Some(_) | None => NetError::Io(io::Error::other(error.to_string())),
     }

@@ -51,7 +51,7 @@ mod tests {
     use metrics_exporter_prometheus::PrometheusBuilder;
 
     /// Returns the labels and value of each sample of a metric.
-    fn samples<'a>(page: &'a str, name: &str) -> Vec<&'a str> {
+    fn metric_samples<'a>(page: &'a str, name: &str) -> Vec<&'a str> {
         let suffixes = page.lines().filter_map(|line| line.strip_prefix(name));
         suffixes.filter(|suffix| suffix.starts_with([' ', '{'])).collect()
     }
@@ -65,10 +65,10 @@ mod tests {
         }
         let page = with_standard_names(&gauges.text);
         for (standard, released) in RENAMED_METRICS {
-            let recorded = samples(&gauges.text, released);
+            let recorded = metric_samples(&gauges.text, released);
             assert_eq!(recorded.len(), 2, "{released}");
-            assert_eq!(samples(&page, released), recorded, "{released}");
-            assert_eq!(samples(&page, standard), recorded, "{standard}");
+            assert_eq!(metric_samples(&page, released), recorded, "{released}");
+            assert_eq!(metric_samples(&page, standard), recorded, "{standard}");
             for (name, help) in
                 [(standard, "Description"), (released, &format!("Deprecated: use {standard}"))]
             {
@@ -92,7 +92,7 @@ mod tests {
             ("fen_connections_rejected_total", "{reason=\"refused\"} 4"),
             ("fen_connections_refused_total", "{reason=\"refused\"} 4"),
         ] {
-            assert_eq!(samples(&page, name), [sample], "{page}");
+            assert_eq!(metric_samples(&page, name), [sample], "{page}");
             assert!(page.contains(&format!("# TYPE {name} counter\n")), "{page}");
         }
     }

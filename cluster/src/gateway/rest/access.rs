@@ -1,7 +1,7 @@
 //! REST endpoints for proposals, grants and the audit trail. Each sends the request that `fen access` or
 //! `fen approve` would send, so the gateway authorises and audits both alike.
 
-use super::body::read_fields;
+use super::body::parse_body_fields;
 use super::reports::invalid_field;
 use super::{JsonEndpointRequest, JsonEndpointResponse};
 use crate::error::ServeError;
@@ -22,7 +22,7 @@ async fn execute(
     page: JsonEndpointRequest<'_>,
     request: AccessRequest,
 ) -> Result<Option<String>, ExecuteError> {
-    let AccessReply::Done { text } = page.gateway.execute_access(request, page.call).await? else {
+    let AccessReply::Done { text } = page.gateway.execute_access_request(request, page.call).await? else {
         return Err(malformed_response().into());
     };
     Ok(Some(json!({ "text": text }).to_string()))
@@ -41,12 +41,12 @@ fn proposal_json(view: &ProposalView, now_ms: u64) -> Value {
 }
 
 async fn visible_proposals(page: JsonEndpointRequest<'_>) -> Result<Vec<ProposalView>, ExecuteError> {
-    let reply = page.gateway.execute_access(AccessRequest::Proposals, page.call).await?;
+    let reply = page.gateway.execute_access_request(AccessRequest::Proposals, page.call).await?;
     let AccessReply::Proposals(views) = reply else { return Err(malformed_response().into()) };
     Ok(views)
 }
 
-fn proposal_id(text: &str) -> Result<u64, ExecuteError> {
+fn parse_proposal_id(text: &str) -> Result<u64, ExecuteError> {
     text.parse().map_err(|_| invalid_field("id", "must be a number"))
 }
 
@@ -66,7 +66,7 @@ pub(super) fn list_proposals(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
 
 pub(super) fn lookup_proposal(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let id = proposal_id(page.id)?;
+        let id = parse_proposal_id(page.id)?;
         let views = visible_proposals(page).await?;
         let view = views.iter().find(|view| view.proposal.id == id);
         Ok(view.map(|view| proposal_json(view, page.gateway.now_ms()).to_string()))
@@ -87,21 +87,23 @@ async fn approve_or_withdraw_proposal(
     result
 }
 
-fn owned_text(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
+fn parse_owned_string(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
     parse_string(json, path).map(str::to_owned)
 }
 
 pub(super) fn handle_approve_proposal(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let id = proposal_id(page.id)?;
-        let hash = read_fields(page.body, &["hash"], |fields| fields.parse_required("hash", owned_text))?;
+        let id = parse_proposal_id(page.id)?;
+        let hash = parse_body_fields(page.body, &["hash"], |fields| {
+            fields.parse_required("hash", parse_owned_string)
+        })?;
         approve_or_withdraw_proposal(page, id, AccessRequest::Release { id, hash }).await
     })
 }
 
 pub(super) fn handle_withdraw_proposal(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let id = proposal_id(page.id)?;
+        let id = parse_proposal_id(page.id)?;
         approve_or_withdraw_proposal(page, id, AccessRequest::Withdraw { id }).await
     })
 }
@@ -117,7 +119,7 @@ fn grant_json(grant: &Grant) -> Value {
 
 pub(super) fn list_grants(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let reply = page.gateway.execute_access(AccessRequest::List, page.call).await?;
+        let reply = page.gateway.execute_access_request(AccessRequest::List, page.call).await?;
         let AccessReply::List { mode, you, grants } = reply else { return Err(malformed_response().into()) };
         let grants: Vec<Value> = grants.iter().map(grant_json).collect();
         Ok(Some(json!({"mode": mode, "you": you, "grants": grants}).to_string()))
@@ -168,7 +170,7 @@ fn parse_grant(fields: &ObjectFields) -> Result<AccessCommand, FieldError> {
 
 pub(super) fn handle_grant_role(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let command = read_fields(page.body, &["principal", "role", "scope", "person"], parse_grant)?;
+        let command = parse_body_fields(page.body, &["principal", "role", "scope", "person"], parse_grant)?;
         execute(page, AccessRequest::Order(command)).await
     })
 }
@@ -182,7 +184,7 @@ fn parse_revocation(fields: &ObjectFields) -> Result<AccessCommand, FieldError> 
 
 pub(super) fn handle_revoke_role(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let command = read_fields(page.body, &["principal", "role"], parse_revocation)?;
+        let command = parse_body_fields(page.body, &["principal", "role"], parse_revocation)?;
         execute(page, AccessRequest::Order(command)).await
     })
 }
@@ -199,9 +201,9 @@ pub(super) fn query_audit_stream(page: JsonEndpointRequest<'_>) -> JsonEndpointR
             to: filter("to"),
             limit: usize::try_from(page.query.parse_limit()?).unwrap_or(usize::MAX),
             about: filter("about"),
-            changes: page.query.is_set("changes")?,
+            changes: page.query.parse_boolean_parameter("changes")?,
         };
-        let reply = page.gateway.execute_access(AccessRequest::AuditOfAll(query), page.call).await?;
+        let reply = page.gateway.execute_access_request(AccessRequest::AuditOfAll(query), page.call).await?;
         let AccessReply::AuditOfAll { lines, silent } = reply else {
             return Err(malformed_response().into());
         };

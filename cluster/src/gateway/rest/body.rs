@@ -19,7 +19,7 @@ pub(super) fn parse_body(body: &[u8]) -> Result<Json<'_>, FieldError> {
 }
 
 /// Parses a body that is an object with the `known` fields.
-pub(super) fn read_fields<T>(
+pub(super) fn parse_body_fields<T>(
     body: &[u8],
     known: &[&str],
     read: fn(&ObjectFields<'_, '_>) -> Result<T, FieldError>,

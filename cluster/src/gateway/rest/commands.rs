@@ -21,14 +21,14 @@ pub(super) fn parse_command_from_fields<'a>(
 }
 
 /// Parses a complete `fen exec` line.
-pub(super) fn from_line(line: &str) -> ParsedCommand {
+pub(super) fn parse_command_from_line(line: &str) -> ParsedCommand {
     parse_command(
         &parse_request(line).map_err(|malformed| FieldPath::Root.field_error(malformed.to_string()))?,
     )
 }
 
 /// Parses a body that is a `fen exec` command without its `op` field.
-pub(super) fn from_body(op: &str, bytes: &[u8]) -> ParsedCommand {
+pub(super) fn parse_command_from_body(op: &str, bytes: &[u8]) -> ParsedCommand {
     let Json::Object(fields) = body::parse_body(bytes)? else {
         return Err(FieldPath::Root.field_error("must be an object"));
     };
@@ -36,7 +36,7 @@ pub(super) fn from_body(op: &str, bytes: &[u8]) -> ParsedCommand {
 }
 
 /// Returns a lookup of one id.
-pub(super) fn lookup_command(op: &str, id: &str) -> ParsedCommand {
+pub(super) fn build_lookup_command(op: &str, id: &str) -> ParsedCommand {
     parse_command_from_fields(op, vec![("ids".into(), Json::List(vec![Json::Text(id.into())]))])
 }
 
@@ -46,12 +46,12 @@ pub(super) fn account_report_command(op: &str, account: u128) -> ParsedCommand {
 }
 
 /// Converts a value of the query string. It stays a string unless it is a valid value of a flag.
-pub(super) fn parameter_value(value: &str, is_flag: bool) -> Json<'_> {
+pub(super) fn query_value_to_json(value: &str, is_flag: bool) -> Json<'_> {
     value.parse::<bool>().ok().filter(|_| is_flag).map_or_else(|| Json::Text(value.into()), Json::Boolean)
 }
 
 /// Returns a report with parameters. `loan_id` is the id in the path, or empty if the path has none.
-pub(super) fn report_command<'a>(
+pub(super) fn build_report_command<'a>(
     op: &'a str,
     loan_id: &'a str,
     mut values: Vec<(&'a str, Json<'a>)>,
@@ -67,14 +67,14 @@ pub(super) fn report_command<'a>(
 
 /// Returns a filter on an account's entries, from a query string such as `limit=20&reversed=true`. The
 /// defaults are both debits and credits, and [`ACCOUNT_ENTRIES_LIMIT_DEFAULT`] entries.
-pub(super) fn account_filter(op: &str, id: &str, query: &str) -> ParsedCommand {
+pub(super) fn parse_account_filter_command(op: &str, id: &str, query: &str) -> ParsedCommand {
     let pairs = reports::split_query_string(query);
     let defaults = [("limit", ACCOUNT_ENTRIES_LIMIT_DEFAULT), ("debits", "true"), ("credits", "true")]
         .into_iter()
         .filter(|(name, _)| pairs.iter().all(|(given, _)| given != name));
     let mut filter = vec![(Cow::Borrowed("account_id"), Json::Text(id.into()))];
     for (name, value) in pairs.iter().map(|(name, value)| (*name, &**value)).chain(defaults) {
-        filter.push((Cow::Borrowed(name), parameter_value(value, true)));
+        filter.push((Cow::Borrowed(name), query_value_to_json(value, true)));
     }
     parse_command_from_fields(op, vec![("filter".into(), Json::Object(filter))])
 }
@@ -85,25 +85,25 @@ mod tests {
 
     #[test]
     fn body_gives_the_same_command_as_a_line() {
-        let line = from_line(r#"{"op":"lookup_accounts","ids":["7"]}"#).unwrap();
-        assert_eq!(from_body("lookup_accounts", br#" {"ids": [7]}"#).unwrap(), line);
-        assert_eq!(lookup_command("lookup_accounts", "7").unwrap(), line);
+        let line = parse_command_from_line(r#"{"op":"lookup_accounts","ids":["7"]}"#).unwrap();
+        assert_eq!(parse_command_from_body("lookup_accounts", br#" {"ids": [7]}"#).unwrap(), line);
+        assert_eq!(build_lookup_command("lookup_accounts", "7").unwrap(), line);
     }
 
     #[test]
     fn invalid_body_is_rejected_with_its_own_column() {
-        assert!(from_body("repay", b"[]").unwrap_err().reason.contains("object"));
-        assert!(from_body("repay", b"{\"id\": }").unwrap_err().reason.contains("column 8"));
-        assert!(from_body("repay", b"\xff").is_err());
-        assert_eq!(from_body("repay", br#"{"op":"write_off"}"#).unwrap_err().field, "op");
+        assert!(parse_command_from_body("repay", b"[]").unwrap_err().reason.contains("object"));
+        assert!(parse_command_from_body("repay", b"{\"id\": }").unwrap_err().reason.contains("column 8"));
+        assert!(parse_command_from_body("repay", b"\xff").is_err());
+        assert_eq!(parse_command_from_body("repay", br#"{"op":"write_off"}"#).unwrap_err().field, "op");
     }
 
     #[test]
     fn query_string_gives_the_same_filter_as_a_line() {
         let line = r#"{"op":"get_account_transfers",
             "filter":{"account_id":7,"limit":5,"reversed":true,"debits":true,"credits":true}}"#;
-        let filter = |query| account_filter("get_account_transfers", "7", query);
-        assert_eq!(filter("limit=5&reversed=true").unwrap(), from_line(line).unwrap());
+        let filter = |query| parse_account_filter_command("get_account_transfers", "7", query);
+        assert_eq!(filter("limit=5&reversed=true").unwrap(), parse_command_from_line(line).unwrap());
         assert_eq!(filter("a=\"").unwrap_err().field, "filter.a");
     }
 }

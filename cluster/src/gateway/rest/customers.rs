@@ -3,7 +3,7 @@
 //!
 //! **Invariant.** Personal data appears only in bodies, never in a path, a query string or an error message.
 
-use super::body::read_fields;
+use super::body::parse_body_fields;
 use super::reports::{invalid_field, parse_id};
 use super::{JsonEndpointRequest, JsonEndpointResponse};
 use crate::gateway::{ExecuteError, Gateway, malformed_response};
@@ -23,7 +23,7 @@ pub(super) fn customer_number(id: u128) -> u64 {
     u64::try_from(if upper == 0 { id } else { upper }).unwrap_or(u64::MAX)
 }
 
-fn personal_text(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
+fn parse_personal_text(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
     let value = parse_string(json, path)?;
     if value.len() > TEXT_BYTES_MAX {
         return Err(path.field_error(format!("is longer than {TEXT_BYTES_MAX} bytes")));
@@ -68,7 +68,7 @@ pub(super) fn lookup_customer(page: JsonEndpointRequest<'_>) -> JsonEndpointResp
 fn parse_details(fields: &ObjectFields) -> Result<CustomerDetails, FieldError> {
     let mut details = CustomerDetails::default();
     for field in DetailField::ALL {
-        if let Some(value) = fields.parse_optional(field.name(), personal_text)? {
+        if let Some(value) = fields.parse_optional(field.name(), parse_personal_text)? {
             details = details.with(field, &value);
         }
     }
@@ -78,7 +78,7 @@ fn parse_details(fields: &ObjectFields) -> Result<CustomerDetails, FieldError> {
 pub(super) fn put_customer_details(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let customer = customer_number(parse_id(page.id)?);
-        let details = read_fields(page.body, &DetailField::ALL.map(DetailField::name), parse_details)?;
+        let details = parse_body_fields(page.body, &DetailField::ALL.map(DetailField::name), parse_details)?;
         if details.is_empty() {
             return Err(invalid_field("", "specify at least one field"));
         }
@@ -104,8 +104,8 @@ fn parse_contact_note(fields: &ObjectFields) -> Result<CustomerDetails, FieldErr
         id: fields.parse_required("id", id)?,
         on: fields.parse_required("on", parse_date)?.to_string(),
         loan_id: fields.parse_required("loan_id", id)?,
-        author: fields.parse_required("author", personal_text)?,
-        text: fields.parse_required("text", personal_text)?,
+        author: fields.parse_required("author", parse_personal_text)?,
+        text: fields.parse_required("text", parse_personal_text)?,
     };
     match note.validation_error() {
         Some(error) => Err(fields.path_of(error.field()).field_error(error.to_string())),
@@ -116,13 +116,14 @@ fn parse_contact_note(fields: &ObjectFields) -> Result<CustomerDetails, FieldErr
 pub(super) fn add_contact_note(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let customer = customer_number(parse_id(page.id)?);
-        let note = read_fields(page.body, &["id", "on", "loan_id", "author", "text"], parse_contact_note)?;
+        let note =
+            parse_body_fields(page.body, &["id", "on", "loan_id", "author", "text"], parse_contact_note)?;
         change_customer_record(page, CustomerRequest::Change(vec![(customer, note)])).await
     })
 }
 
 fn parse_search(fields: &ObjectFields) -> Result<(String, usize), FieldError> {
-    let text = fields.parse_required("text", personal_text)?;
+    let text = fields.parse_required("text", parse_personal_text)?;
     let limit: u16 = fields.parse_optional("limit", parse_integer)?.unwrap_or(SEARCH_MATCHES_DEFAULT);
     if !(1..=SEARCH_MATCHES_MAX).contains(&limit) {
         return Err(fields.path_of("limit").field_error(format!("must be from 1 to {SEARCH_MATCHES_MAX}")));
@@ -132,7 +133,7 @@ fn parse_search(fields: &ObjectFields) -> Result<(String, usize), FieldError> {
 
 pub(super) fn search_customers(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let (text, limit) = read_fields(page.body, &["text", "limit"], parse_search)?;
+        let (text, limit) = parse_body_fields(page.body, &["text", "limit"], parse_search)?;
         let search = Box::pin(page.gateway.search_customers(text, limit, page.call));
         let matches = Gateway::audit_customer_request(search).await?;
         let customers: Vec<Value> =
@@ -141,7 +142,7 @@ pub(super) fn search_customers(page: JsonEndpointRequest<'_>) -> JsonEndpointRes
     })
 }
 
-pub(super) fn lookup_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+pub(super) fn lookup_payment_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let request = CustomerRequest::Purposes(vec![text_key(parse_id(page.id)?)]);
         let CustomerReply::Names(texts) = execute(page, request).await? else {
@@ -151,14 +152,15 @@ pub(super) fn lookup_description(page: JsonEndpointRequest<'_>) -> JsonEndpointR
     })
 }
 
-fn parse_description(fields: &ObjectFields) -> Result<(u128, String), FieldError> {
-    Ok((fields.parse_required("debit_account_id", id)?, fields.parse_required("text", personal_text)?))
+fn parse_payment_description(fields: &ObjectFields) -> Result<(u128, String), FieldError> {
+    Ok((fields.parse_required("debit_account_id", id)?, fields.parse_required("text", parse_personal_text)?))
 }
 
-pub(super) fn put_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+pub(super) fn put_payment_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let payment = text_key(parse_id(page.id)?);
-        let (account, text) = read_fields(page.body, &["debit_account_id", "text"], parse_description)?;
+        let (account, text) =
+            parse_body_fields(page.body, &["debit_account_id", "text"], parse_payment_description)?;
         change_customer_record(
             page,
             CustomerRequest::Explain { payment, payer: customer_number(account), text },

@@ -1,6 +1,6 @@
 //! REST endpoints for journal vouchers, financial statements and the daily journal.
 
-use super::body::read_fields;
+use super::body::parse_body_fields;
 use super::ok_json;
 use super::reports::{invalid_field, parse_id};
 use super::workflows::{WorkflowRequest, WorkflowResult};
@@ -12,7 +12,7 @@ use fen_json::terms::ObjectFields;
 use fen_json::{FieldError, FieldPath, Json, expect_list, id, parse_integer, parse_string};
 use fen_terms::Day;
 
-fn required_day(request: &WorkflowRequest<'_>, name: &str) -> Result<Day, ExecuteError> {
+fn parse_required_day(request: &WorkflowRequest<'_>, name: &str) -> Result<Day, ExecuteError> {
     request
         .query
         .parse_date(name)?
@@ -20,10 +20,10 @@ fn required_day(request: &WorkflowRequest<'_>, name: &str) -> Result<Day, Execut
         .ok_or_else(|| invalid_field(name, "is missing"))
 }
 
-fn required_period(request: &WorkflowRequest<'_>) -> Result<(Day, Day), ExecuteError> {
+fn parse_required_period(request: &WorkflowRequest<'_>) -> Result<(Day, Day), ExecuteError> {
     // Rejects a range that ends before it starts.
     request.query.parse_period()?;
-    Ok((required_day(request, "from")?, required_day(request, "to")?))
+    Ok((parse_required_day(request, "from")?, parse_required_day(request, "to")?))
 }
 
 fn parse_posting_side(json: &Json, path: &FieldPath) -> Result<PostingSide, FieldError> {
@@ -69,7 +69,7 @@ fn parse_voucher(fields: &ObjectFields) -> Result<Voucher, FieldError> {
 }
 
 pub(super) fn post_voucher(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    let voucher = read_fields(request.body, &["id", "ledger", "narrative", "lines"], parse_voucher);
+    let voucher = parse_body_fields(request.body, &["id", "ledger", "narrative", "lines"], parse_voucher);
     let voucher = voucher.map_err(ExecuteError::Invalid)?;
     Ok(ok_json(request.services.post_voucher(&voucher)?.to_string()))
 }
@@ -79,19 +79,19 @@ pub(super) fn reverse_voucher(request: &WorkflowRequest<'_>) -> WorkflowResult {
 }
 
 pub(super) fn list_vouchers(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    let (first, last) = required_period(request)?;
+    let (first, last) = parse_required_period(request)?;
     Ok(ok_json(request.services.list_vouchers(first, last)?.to_string()))
 }
 
-pub(super) fn balance_sheet(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    Ok(ok_json(request.services.balance_sheet(required_day(request, "date")?)?.to_string()))
+pub(super) fn serve_balance_sheet(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    Ok(ok_json(request.services.balance_sheet(parse_required_day(request, "date")?)?.to_string()))
 }
 
-pub(super) fn income_statement(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    let (first, last) = required_period(request)?;
+pub(super) fn serve_income_statement(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    let (first, last) = parse_required_period(request)?;
     Ok(ok_json(request.services.income_statement(first, last)?.to_string()))
 }
 
 pub(super) fn serve_journal(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    Ok(ok_json(request.services.daily_journal(required_day(request, "date")?)?.to_string()))
+    Ok(ok_json(request.services.daily_journal(parse_required_day(request, "date")?)?.to_string()))
 }

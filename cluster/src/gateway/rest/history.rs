@@ -1,7 +1,7 @@
 //! REST endpoints for searches, turnover, exports and proofs. They parse the query string and return the same
 //! JSON as `fen ... --json`. Exports are streamed as CSV for as long as the client keeps reading.
 
-use super::reports::{ReportQuery, invalid_field, ledger_totals_json, malformed_reply, parse_id};
+use super::reports::{ParsedQueryString, invalid_field, ledger_totals_json, malformed_reply, parse_id};
 use super::{JsonEndpointRequest, JsonEndpointResponse, error_response, parameters};
 use crate::error::ServeError;
 use crate::gateway::{CallContext, ExecuteError, Gateway};
@@ -28,7 +28,7 @@ use std::time::Duration;
 /// Timeout for one export page, which may have to locate its start position in all of history.
 const EXPORT_PAGE_TIMEOUT: Duration = Duration::from_mins(1);
 
-impl ReportQuery<'_> {
+impl ParsedQueryString<'_> {
     fn parse_range<T: Copy + PartialOrd, E: Display>(
         &self,
         name: &str,
@@ -55,7 +55,11 @@ impl ReportQuery<'_> {
     }
 
     fn parse_direction(&self) -> Result<Direction, ExecuteError> {
-        Ok(if self.is_set("newest")? { Direction::NewestFirst } else { Direction::OldestFirst })
+        Ok(if self.parse_boolean_parameter("newest")? {
+            Direction::NewestFirst
+        } else {
+            Direction::OldestFirst
+        })
     }
 
     fn parse_number<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>, ExecuteError> {
@@ -66,7 +70,7 @@ impl ReportQuery<'_> {
     }
 }
 
-fn transfer_search(query: &ReportQuery<'_>) -> Result<wire::TransferSearch, ExecuteError> {
+fn parse_transfer_search(query: &ParsedQueryString<'_>) -> Result<wire::TransferSearch, ExecuteError> {
     let flags =
         |name| query.parse_flags(name, &TransferFlags::NAMES, TransferFlags::NONE, TransferFlags::with);
     let criteria = TransferSearch {
@@ -92,7 +96,7 @@ fn transfer_search(query: &ReportQuery<'_>) -> Result<wire::TransferSearch, Exec
     Ok(search::transfer_search_message(&criteria, &query.parse_period()?, after))
 }
 
-fn account_search(query: &ReportQuery<'_>) -> Result<wire::AccountSearch, ExecuteError> {
+fn parse_account_search(query: &ParsedQueryString<'_>) -> Result<wire::AccountSearch, ExecuteError> {
     let flags = |name| query.parse_flags(name, &AccountFlags::NAMES, AccountFlags::NONE, AccountFlags::with);
     let amounts =
         |name| Ok::<_, ExecuteError>(query.parse_range(name, ranges::parse_integer_range)?.map(Amount::new));
@@ -118,29 +122,29 @@ fn account_search(query: &ReportQuery<'_>) -> Result<wire::AccountSearch, Execut
     Ok(search::account_search_message(&criteria, &query.parse_period()?, after))
 }
 
-fn next_cursor(next_cursor: &str) -> Option<&str> {
+fn non_empty_cursor(next_cursor: &str) -> Option<&str> {
     Some(next_cursor).filter(|next_cursor| !next_cursor.is_empty())
 }
 
 pub(super) fn handle_transfer_search(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
-        let request = transfer_search(query)?;
+        let request = parse_transfer_search(query)?;
         let page = gateway.search_transfers(request, call).await?;
         let transfers: Result<_, _> = page.transfers.iter().map(records::transfer).collect();
         let errors = page.faults.iter().map(|error| error.as_str().into()).collect();
         let found = FoundTransfers { transfers: transfers.map_err(malformed_reply)?, faults: errors };
-        Ok(Some(report::format_transfer_page(&found, next_cursor(&page.next))))
+        Ok(Some(report::format_transfer_page(&found, non_empty_cursor(&page.next))))
     })
 }
 
 pub(super) fn handle_account_search(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
-        let request = account_search(query)?;
+        let request = parse_account_search(query)?;
         let page = gateway.search_accounts(request, call).await?;
         let found: Result<Vec<_>, _> = page.accounts.iter().map(records::account).collect();
-        Ok(Some(report::format_account_page(&found.map_err(malformed_reply)?, next_cursor(&page.next))))
+        Ok(Some(report::format_account_page(&found.map_err(malformed_reply)?, non_empty_cursor(&page.next))))
     })
 }
 
@@ -152,7 +156,7 @@ pub(super) fn serve_turnover(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
             ledger: query.parse_number("ledger")?,
             code: query.parse_number("code")?,
             period: query.parse_period()?,
-            split: if query.is_set("by_day")? { Split::Days } else { Split::Whole },
+            split: if query.parse_boolean_parameter("by_day")? { Split::Days } else { Split::Whole },
         };
         let turnovers = gateway.read_turnover(search::turnover_message(&request), call).await?;
         Ok(Some(report::format_turnover(&turnovers)))
@@ -190,7 +194,7 @@ where
     (StatusCode::OK, [(header::CONTENT_TYPE, "text/csv; charset=utf-8")], body).into_response()
 }
 
-fn put_row(out: &mut String, row: &[String]) {
+fn write_csv_row(out: &mut String, row: &[String]) {
     writeln!(out, "{}\r", row.join(",")).expect("writing to a string cannot fail");
 }
 
@@ -206,7 +210,7 @@ fn parse_list<T>(
 pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let parse_request = || {
         let query =
-            ReportQuery::from_query_string(query.as_deref(), parameters::EXPORT_TRANSFERS_PARAMETERS)?;
+            ParsedQueryString::from_query_string(query.as_deref(), parameters::EXPORT_TRANSFERS_PARAMETERS)?;
         let number =
             |text: &str| text.parse().map_err(|_| invalid_field("ledger", "must be a list of numbers"));
         let request = ExportRequest {
@@ -232,7 +236,7 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
             let mut rows = String::new();
             for message in &page.lines {
                 let (shard, line) = export::export_line(message).map_err(ServeError::Unavailable)?;
-                put_row(&mut rows, &transfer_row(shard, &line));
+                write_csv_row(&mut rows, &transfer_row(shard, &line));
             }
             Ok((rows, Some(page.next).filter(|next| !next.is_empty())))
         }
@@ -243,7 +247,8 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
 /// Exports all accounts, each as of the time its page is read.
 pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let parse_request = || {
-        let query = ReportQuery::from_query_string(query.as_deref(), parameters::EXPORT_ACCOUNTS_PARAMETERS)?;
+        let query =
+            ParsedQueryString::from_query_string(query.as_deref(), parameters::EXPORT_ACCOUNTS_PARAMETERS)?;
         let criteria = AccountSearch {
             ledger: query.parse_range("ledger", ranges::parse_integer_range)?.map(LedgerCode::new),
             code: query.parse_range("code", ranges::parse_integer_range)?.map(Code::new),
@@ -263,7 +268,7 @@ pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(que
                 .await?;
             let mut rows = String::new();
             for message in &page.accounts {
-                put_row(
+                write_csv_row(
                     &mut rows,
                     &account_row(&records::account(message).map_err(ServeError::Unavailable)?),
                 );
@@ -274,12 +279,12 @@ pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(que
     .await
 }
 
-fn hash_text(bytes: &[u8]) -> Option<String> {
+fn format_proof_hash(bytes: &[u8]) -> Option<String> {
     proofs::hash(bytes).map(|hash| hash.to_string())
 }
 
 fn format_proof_hashes(hashes: &[Vec<u8>]) -> Vec<Option<String>> {
-    hashes.iter().map(|hash| hash_text(hash)).collect()
+    hashes.iter().map(|hash| format_proof_hash(hash)).collect()
 }
 
 /// Returns the digest contents of each shard. The caller signs them; the cluster never holds the key.
@@ -288,15 +293,18 @@ pub(super) fn handle_history_heads(page: JsonEndpointRequest<'_>) -> JsonEndpoin
     Box::pin(async move {
         let shard = query.parse_number("shard")?.unwrap_or(0);
         let heads = gateway
-            .fetch_history_heads(wire::HeadsRequest { shard, books: query.is_set("books")? }, call)
+            .fetch_history_heads(
+                wire::HeadsRequest { shard, books: query.parse_boolean_parameter("books")? },
+                call,
+            )
             .await?;
         let head = |head: &wire::Head| {
             let totals: Vec<_> = head.ledgers.iter().map(ledger_totals_json).collect();
             serde_json::json!({
-                "shard": head.shard, "records": head.size, "root": hash_text(&head.root),
+                "shard": head.shard, "records": head.size, "root": format_proof_hash(&head.root),
                 "identity": format!("{:016x}", head.identity), "clock": head.clock.to_string(),
                 "date": head.business_date.and_then(Day::from_number).map(|day| day.to_string()),
-                "books": hash_text(&head.books), "totals": totals,
+                "books": format_proof_hash(&head.books), "totals": totals,
             })
         };
         let heads: Vec<_> = heads.heads.iter().map(head).collect();
@@ -313,7 +321,7 @@ pub(super) fn handle_inclusion_proof(page: JsonEndpointRequest<'_>) -> JsonEndpo
             shard: query.parse_number("shard")?.ok_or_else(|| invalid_field("shard", "is missing"))?,
             transfer_id: records::halves(parse_id(transfer)?),
             size: query.parse_number("records")?.ok_or_else(|| invalid_field("records", "is missing"))?,
-            with_caller: query.is_set("who")?,
+            with_caller: query.parse_boolean_parameter("who")?,
             is_order: false,
         };
         let reply = gateway.prove_inclusion(request, call).await?;
@@ -322,7 +330,7 @@ pub(super) fn handle_inclusion_proof(page: JsonEndpointRequest<'_>) -> JsonEndpo
         }
         let record = HEXLOWER.encode(&reply.record);
         let mut body = serde_json::json!({
-            "records": reply.records, "root": hash_text(&reply.root), "record": record, "index": reply.index,
+            "records": reply.records, "root": format_proof_hash(&reply.root), "record": record, "index": reply.index,
             "covered": reply.is_covered, "path": format_proof_hashes(&reply.path),
         });
         if let Some(excerpt) = &reply.excerpt {
@@ -342,7 +350,7 @@ pub(super) fn handle_consistency_proof(page: JsonEndpointRequest<'_>) -> JsonEnd
         let request = wire::ConsistencyRequest { shard, older: number("older")?, newer: number("newer")? };
         let reply = gateway.prove_consistency(request, call).await?;
         let body = serde_json::json!({
-            "records": reply.records, "older_root": hash_text(&reply.older_root), "newer_root": hash_text(&reply.newer_root),
+            "records": reply.records, "older_root": format_proof_hash(&reply.older_root), "newer_root": format_proof_hash(&reply.newer_root),
             "path": format_proof_hashes(&reply.path),
         });
         Ok(Some(body.to_string()))

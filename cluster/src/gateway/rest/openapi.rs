@@ -105,13 +105,13 @@ fn build_openapi_document() -> Value {
     let mut schemas = schemas::all_named_schemas();
     let mut paths = value!({});
     for route in ROUTES {
-        paths[route.path][route.method] = route_operation(route, &mut schemas);
+        paths[route.path][route.method] = describe_route_operation(route, &mut schemas);
     }
     for report in Report::REST_ROUTES {
-        paths[report.path]["get"] = report_operation(report, &mut schemas);
+        paths[report.path]["get"] = describe_report_operation(report, &mut schemas);
     }
     for &operation in WriteOperation::ALL {
-        paths[operations::path(operation)]["post"] = write_operation(operation, &mut schemas);
+        paths[operations::path(operation)]["post"] = describe_write_operation(operation, &mut schemas);
     }
     paths[LOAN_EVENTS_PATH]["post"]["deprecated"] = value!(true);
     value!({
@@ -172,7 +172,7 @@ fn error_responses() -> Value {
 
 /// Describes what all calls with this method, path and usage have in common: parameters, errors and
 /// extensions.
-fn base_operation(method: &str, path: &str, usage: GeneratedClientUsage) -> Value {
+fn describe_base_operation(method: &str, path: &str, usage: GeneratedClientUsage) -> Value {
     let is_post = method == "post";
     let is_write = is_post && usage != GeneratedClientUsage::Read;
     let mut responses = value!({"200": {"description": "Success"}});
@@ -192,7 +192,7 @@ fn base_operation(method: &str, path: &str, usage: GeneratedClientUsage) -> Valu
         [("TimeoutMs", true), ("Read", !is_post || path == "/v1/commands"), ("Reason", is_write)].into_iter();
     let headers = headers.filter(|(_, applies)| *applies);
     let headers = headers.map(|(name, _)| value!({"$ref": format!("#/components/parameters/{name}")}));
-    let parameters: Vec<Value> = path_parameter(path, is_post).into_iter().chain(headers).collect();
+    let parameters: Vec<Value> = describe_path_parameter(path, is_post).into_iter().chain(headers).collect();
     let tag = path.split('/').nth(2).unwrap_or("monitoring");
     let mut operation = value!({"tags": [tag], "parameters": parameters, "responses": responses});
     if usage != GeneratedClientUsage::Untyped {
@@ -203,20 +203,20 @@ fn base_operation(method: &str, path: &str, usage: GeneratedClientUsage) -> Valu
 }
 
 /// Describes the path parameter in braces, if there is one.
-fn path_parameter(path: &str, is_post: bool) -> Option<Value> {
+fn describe_path_parameter(path: &str, is_post: bool) -> Option<Value> {
     let name = path.split_once('{')?.1.split_once('}')?.0;
     let (schema, description) = if is_post && path == LOAN_EVENTS_PATH {
         (value!({"type": "string", "enum": LOAN_OPS.to_vec()}), "The operation")
     } else if path.starts_with("/v1/proposals/") {
         (u64::schema(), "The proposal's id")
     } else {
-        (schemas::field_type("id"), "Decimal, 0x hexadecimal or a UUID")
+        (schemas::field_type_schema("id"), "Decimal, 0x hexadecimal or a UUID")
     };
     Some(value!({"name": name, "in": "path", "required": true, "schema": schema, "description": description}))
 }
 
-fn query_parameter(parameter: &RestQueryParameter) -> Value {
-    let mut schema = schemas::field_type(parameter.kind);
+fn describe_query_parameter(parameter: &RestQueryParameter) -> Value {
+    let mut schema = schemas::field_type_schema(parameter.kind);
     if may_exceed_f64(parameter.name) && schema["format"] == "int64" {
         schema["x-fen-uint64"] = value!(true);
     }
@@ -236,26 +236,27 @@ fn set_json_response(operation: &mut Value, schema: &str) {
 fn set_results_response(operation: &mut Value, result: &str, selection: &str, schemas: &mut SchemasByName) {
     let released = [("Transfer", "Transfers"), ("BalanceLine", "BalanceLines")];
     let released = released.into_iter().find(|(item, _)| *item == result).map(|(_, name)| name.to_owned());
-    set_json_response(operation, &released.unwrap_or_else(|| schemas::add_results(result, schemas)));
+    set_json_response(operation, &released.unwrap_or_else(|| schemas::add_results_schema(result, schemas)));
     operation["x-fen-result"] = value!(selection);
 }
 
-fn json_body(schema: &str, example: &Value) -> Value {
+fn describe_json_request_body(schema: &str, example: &Value) -> Value {
     value!({"required": true, "content": {JSON_MEDIA_TYPE: {"schema": schema_reference(schema), "example": example}}})
 }
 
-fn route_operation(route: &RestRoute, schemas: &mut SchemasByName) -> Value {
-    let mut operation = base_operation(route.method, route.path, route.usage);
+fn describe_route_operation(route: &RestRoute, schemas: &mut SchemasByName) -> Value {
+    let mut operation = describe_base_operation(route.method, route.path, route.usage);
     operation["operationId"] = value!(route.name);
     operation["summary"] = value!(route.summary);
     if let Some(parameters) = operation["parameters"].as_array_mut() {
-        parameters.extend(route.parameters.iter().map(query_parameter));
+        parameters.extend(route.parameters.iter().map(describe_query_parameter));
     }
     let binary = value!({"type": "string", "format": "binary"});
     match route.body {
         RouteBody::Empty => {}
         RouteBody::Json(schema, example) => {
-            operation["requestBody"] = json_body(schema, &serde_json::from_str(example).unwrap_or_default());
+            operation["requestBody"] =
+                describe_json_request_body(schema, &serde_json::from_str(example).unwrap_or_default());
         }
         RouteBody::Binary(description) => {
             operation["requestBody"] = value!({"required": true, "description": description, "content": {BINARY_MEDIA_TYPE: {"schema": binary}}});
@@ -278,7 +279,7 @@ fn route_operation(route: &RestRoute, schemas: &mut SchemasByName) -> Value {
             operation["responses"]["200"]["content"] = value!({content_type: {"schema": String::schema()}});
         }
         RouteResponse::Plain => {
-            operation["parameters"] = route.parameters.iter().map(query_parameter).collect();
+            operation["parameters"] = route.parameters.iter().map(describe_query_parameter).collect();
             if let Some(responses) = operation["responses"].as_object_mut() {
                 responses.retain(|status, _| status == "200" || status == "503");
             }
@@ -287,8 +288,8 @@ fn route_operation(route: &RestRoute, schemas: &mut SchemasByName) -> Value {
     operation
 }
 
-fn report_operation(report: &ReportRoute, schemas: &mut SchemasByName) -> Value {
-    let mut operation = base_operation("get", report.path, GeneratedClientUsage::Read);
+fn describe_report_operation(report: &ReportRoute, schemas: &mut SchemasByName) -> Value {
+    let mut operation = describe_base_operation("get", report.path, GeneratedClientUsage::Read);
     operation["operationId"] = value!(report_operation_id(report));
     operation["summary"] = value!(report.description.trim());
     operation["x-fen-op"] = value!(report.op);
@@ -298,8 +299,9 @@ fn report_operation(report: &ReportRoute, schemas: &mut SchemasByName) -> Value 
         ReportParameters::Ids => set_json_response(&mut operation, result),
         ReportParameters::Query(_) => {
             let mut parameters = operation["parameters"].as_array().cloned().unwrap_or_default();
-            parameters
-                .extend(super::parameters::report_query_parameters(report.form).iter().map(query_parameter));
+            parameters.extend(
+                super::parameters::report_query_parameters(report.form).iter().map(describe_query_parameter),
+            );
             operation["parameters"] = Value::Array(parameters);
             set_json_response(&mut operation, result);
         }
@@ -323,26 +325,27 @@ fn report_operation_id(report: &ReportRoute) -> String {
     name.strip_suffix('s').filter(|_| is_single).map_or(name.clone(), str::to_owned)
 }
 
-fn write_operation(write: WriteOperation, schemas: &mut SchemasByName) -> Value {
-    let request = schemas::request_name(write);
+fn describe_write_operation(write: WriteOperation, schemas: &mut SchemasByName) -> Value {
+    let request = schemas::request_schema_name(write);
     let schema = schemas.get(&request).cloned().unwrap_or_default();
     let usage = if schema["properties"].get("id").is_some() {
         GeneratedClientUsage::Write
     } else {
         GeneratedClientUsage::WriteWithoutKey
     };
-    let mut operation = base_operation("post", &operations::path(write), usage);
+    let mut operation = describe_base_operation("post", &operations::path(write), usage);
     operation["operationId"] = value!(operations::operation_id(write));
     operation["summary"] = value!(operations::summary(write));
     operation["x-fen-op"] = value!(write.name());
-    operation["requestBody"] = json_body(&request, &operations::example_request_body(write, &schema));
+    operation["requestBody"] =
+        describe_json_request_body(&request, &operations::example_request_body(write, &schema));
     let result = if write.spec().area == OperationArea::Loans { "LoanOutcome" } else { "AgreementOutcome" };
     set_results_response(&mut operation, result, "first", schemas);
     operation
 }
 
 /// Serves the requested variant of the description.
-pub(super) async fn serve_description(RawQuery(query): RawQuery) -> Response {
+pub(super) async fn serve_openapi_document(RawQuery(query): RawQuery) -> Response {
     match query.as_deref().unwrap_or_default() {
         "" => json_response_with_status(StatusCode::OK, DESCRIPTION.to_string()),
         "numbers=text" => {

@@ -79,9 +79,9 @@ pub(super) const STATEMENT_PARAMETERS: &[RestQueryParameter] = &[
     PAGE_CURSOR_PARAMETER,
     INCLUDE_SUBMITTER_PARAMETER,
 ];
-pub(super) const LOAN_STATEMENT: &[RestQueryParameter] =
+pub(super) const LOAN_STATEMENT_PARAMETERS: &[RestQueryParameter] =
     &[NEWEST_FIRST_PARAMETER, LIMIT_PARAMETER, INCLUDE_SUBMITTER_PARAMETER];
-pub(super) const GENERAL_LEDGER: &[RestQueryParameter] =
+pub(super) const GENERAL_LEDGER_PARAMETERS: &[RestQueryParameter] =
     &[optional_parameter("as_of", "date", "A business date; defaults to now")];
 pub(super) const SINGLE_DATE_PARAMETERS: &[RestQueryParameter] =
     &[required_parameter("date", "date", "A business date")];
@@ -111,7 +111,7 @@ macro_rules! search {
     };
 }
 
-pub(super) const SEARCH_TRANSFERS: &[RestQueryParameter] = search![
+pub(super) const SEARCH_TRANSFERS_PARAMETERS: &[RestQueryParameter] = search![
     optional_parameter("account", "id", "The account on either side"),
     optional_parameter("debit", "id", "The debited account"),
     optional_parameter("credit", "id", "The credited account"),
@@ -119,7 +119,7 @@ pub(super) const SEARCH_TRANSFERS: &[RestQueryParameter] = search![
     optional_parameter("pending", "text", "The id of the pending transfer that it posts or voids, a range"),
     optional_parameter("timeout", "text", "Seconds, a range"),
 ];
-pub(super) const SEARCH_ACCOUNTS: &[RestQueryParameter] = search![
+pub(super) const SEARCH_ACCOUNTS_PARAMETERS: &[RestQueryParameter] = search![
     optional_parameter(
         "customer",
         "u64",
@@ -193,10 +193,10 @@ const FORMAT_PARAMETER: RestQueryParameter =
     optional_parameter("format", "DocumentFormat", "Defaults to pdf");
 const LANGUAGE_PARAMETER: RestQueryParameter =
     optional_parameter("language", "DocumentLanguage", "Defaults to en");
-pub(super) const STATEMENT_DOCUMENT: &[RestQueryParameter] =
+pub(super) const STATEMENT_DOCUMENT_PARAMETERS: &[RestQueryParameter] =
     &[FROM_DATE_PARAMETER, TO_DATE_PARAMETER, FORMAT_PARAMETER, LANGUAGE_PARAMETER];
 pub(super) const DOCUMENT_PARAMETERS: &[RestQueryParameter] = &[FORMAT_PARAMETER, LANGUAGE_PARAMETER];
-pub(super) const SUBMIT_FILE: &[RestQueryParameter] = &[
+pub(super) const SUBMIT_FILE_PARAMETERS: &[RestQueryParameter] = &[
     optional_parameter("message_id", "text", "The file's id, if it does not contain one"),
     optional_parameter("rules", "text", "The name of one of the bank's rule sets on the node"),
     optional_parameter(
@@ -205,5 +205,5 @@ pub(super) const SUBMIT_FILE: &[RestQueryParameter] = &[
         "What to do with payments that an earlier file made; defaults to hold",
     ),
 ];
-pub(super) const FILE_REPORT: &[RestQueryParameter] =
+pub(super) const FILE_REPORT_PARAMETERS: &[RestQueryParameter] =
     &[optional_parameter("format", "FileReportFormat", "Defaults to csv; xml is pain.002")];

@@ -27,7 +27,7 @@ use std::fmt::Display;
 const STATEMENT_LINES_DEFAULT: u32 = 100;
 
 /// A parsed query string. Each parameter is read once, and unknown parameters are reported as errors.
-pub(super) struct ReportQuery<'a> {
+pub(super) struct ParsedQueryString<'a> {
     pairs: Vec<(&'a str, Cow<'a, str>)>,
 }
 
@@ -47,7 +47,7 @@ pub(super) fn invalid_field(field: &str, reason: impl Display) -> ExecuteError {
     ExecuteError::Invalid(FieldError { field: field.to_owned(), reason: reason.to_string() })
 }
 
-impl<'a> ReportQuery<'a> {
+impl<'a> ParsedQueryString<'a> {
     pub(super) fn from_query_string(
         text: Option<&'a str>,
         known: &[RestQueryParameter],
@@ -77,7 +77,7 @@ impl<'a> ReportQuery<'a> {
         Ok(Some(BusinessDate::new(day.number())))
     }
 
-    pub(super) fn is_set(&self, name: &str) -> Result<bool, ExecuteError> {
+    pub(super) fn parse_boolean_parameter(&self, name: &str) -> Result<bool, ExecuteError> {
         match self.parameter_text(name) {
             None | Some("false") => Ok(false),
             Some("true" | "") => Ok(true),
@@ -130,7 +130,7 @@ pub(super) fn json_response(result: Result<Option<String>, ExecuteError>, call: 
         Ok(None) => error_response_for_status(StatusCode::NOT_FOUND, "id", "no record has this id"),
         Ok(Some(body)) => {
             let mut response = json_response_with_status(StatusCode::OK, body);
-            if let Some(age) = call.age_ms() {
+            if let Some(age) = call.staleness_ms() {
                 response.headers_mut().insert(AGE_KEY, HeaderValue::from(age));
             }
             response
@@ -141,20 +141,24 @@ pub(super) fn json_response(result: Result<Option<String>, ExecuteError>, call: 
 /// Returns the caller that submitted each transfer, if the query requests it.
 async fn look_up_submitters(
     gateway: &Gateway,
-    query: &ReportQuery<'_>,
+    query: &ParsedQueryString<'_>,
     ids: Vec<u128>,
     call: &CallContext,
 ) -> Result<Vec<Option<String>>, ExecuteError> {
-    if query.is_set("who")? { Ok(gateway.transfer_initiators(&ids, call).await?) } else { Ok(Vec::new()) }
+    if query.parse_boolean_parameter("who")? {
+        Ok(gateway.transfer_initiators(&ids, call).await?)
+    } else {
+        Ok(Vec::new())
+    }
 }
 
-pub(super) fn account_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+pub(super) fn serve_account_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     let JsonEndpointRequest { gateway, call, id: account, query, .. } = page;
     Box::pin(async move {
         let request = wire::StatementRequest {
             account_id: records::halves(parse_id(account)?),
             period: statements::period_message(&query.parse_period()?),
-            newest_first: query.is_set("newest")?,
+            newest_first: query.parse_boolean_parameter("newest")?,
             after: query.parameter_text("after").unwrap_or_default().to_owned(),
             limit: query.parse_limit()?,
         };
@@ -168,13 +172,13 @@ pub(super) fn account_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointRe
     })
 }
 
-pub(super) fn loan_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+pub(super) fn serve_loan_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     let JsonEndpointRequest { gateway, call, id: loan, query, .. } = page;
     Box::pin(async move {
         let loan = parse_id(loan)?;
         let request = wire::LoanStatementRequest {
             loan_id: records::halves(loan),
-            newest_first: query.is_set("newest")?,
+            newest_first: query.parse_boolean_parameter("newest")?,
             limit: query.parse_limit()?,
         };
         let reply = gateway.loan_statement(request, call).await?;
@@ -186,7 +190,7 @@ pub(super) fn loan_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
     })
 }
 
-pub(super) fn general_ledger(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+pub(super) fn serve_general_ledger(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
         let as_of = query.parse_date("as_of")?.map(BusinessDate::get);
@@ -209,7 +213,7 @@ pub(super) fn day_end_status(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
     })
 }
 
-pub(super) fn trial_balance(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+pub(super) fn serve_trial_balance(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let balance = page.gateway.trial_balance(page.call).await?;
         let ledgers: Vec<Value> = balance.ledgers.iter().map(ledger_totals_json).collect();
@@ -239,7 +243,7 @@ pub(super) async fn stream_change_feed(
     RawQuery(query): RawQuery,
 ) -> Response {
     let open_feed = || {
-        let query = ReportQuery::from_query_string(query.as_deref(), parameters::FEED_PARAMETERS)?;
+        let query = ParsedQueryString::from_query_string(query.as_deref(), parameters::FEED_PARAMETERS)?;
         let number = |name: &str| {
             let parsed = query.parameter_text(name).map(str::parse::<u32>).transpose();
             parsed.map_err(|_| invalid_field(name, "must be a number"))
@@ -250,7 +254,7 @@ pub(super) async fn stream_change_feed(
             ledger: number("ledger")?,
             code: number("code")?,
             product_id: product.map(|id| records::halves(id).unwrap_or_default()),
-            follow: query.is_set("follow")?,
+            follow: query.parse_boolean_parameter("follow")?,
             limit: 0,
         };
         Ok((gateway.start_change_feed(&request).map_err(feed_position_error)?, request.follow))
@@ -267,7 +271,7 @@ pub(super) async fn stream_change_feed(
                     Some(page) => page,
                     None => pages.recv().await?,
                 };
-                let lines = page.and_then(|page| format_page(&page)).map(|lines| {
+                let lines = page.and_then(|page| format_feed_page(&page)).map(|lines| {
                     Bytes::from(if follows && lines.is_empty() { " ".to_owned() } else { lines })
                 });
                 Some((lines, (None, pages)))
@@ -278,7 +282,7 @@ pub(super) async fn stream_change_feed(
     }
 }
 
-fn format_page(page: &wire::FeedPage) -> Result<String, ServeError> {
+fn format_feed_page(page: &wire::FeedPage) -> Result<String, ServeError> {
     let mut out = String::new();
     for message in &page.changes {
         if let Some(change) = feed::change(message).map_err(ServeError::Unavailable)? {
@@ -302,8 +306,8 @@ mod tests {
 
     fn describe_parsed_query(text: &str) -> String {
         let parse = || {
-            let query = ReportQuery::from_query_string(Some(text), parameters::STATEMENT_PARAMETERS)?;
-            Ok((query.parse_period()?, query.is_set("newest")?, query.parse_limit()?))
+            let query = ParsedQueryString::from_query_string(Some(text), parameters::STATEMENT_PARAMETERS)?;
+            Ok((query.parse_period()?, query.parse_boolean_parameter("newest")?, query.parse_limit()?))
         };
         match parse() {
             Ok((period, newest, limit)) => format!("{period:?} {newest} {limit}"),
@@ -314,7 +318,7 @@ mod tests {
 
     #[test]
     fn percent_encoded_positions_are_decoded() {
-        let query = ReportQuery::from_query_string(
+        let query = ParsedQueryString::from_query_string(
             Some("from=1%3A5.2.77%2C2%3A9.9.9&follow=true"),
             parameters::FEED_PARAMETERS,
         )

@@ -122,7 +122,7 @@ impl RestRoute {
     }
 }
 
-const DOCUMENT_TYPES: &[&str] = &["application/pdf", "text/csv"];
+const DOCUMENT_MEDIA_TYPES: &[&str] = &["application/pdf", "text/csv"];
 const PACKED_RECORDS_DESCRIPTION: &str = "At most 8,189 records of 128 bytes, little-endian, in the log's layout. The response has 16 bytes \
      per record: timestamp (8), status number (2), padding (6).";
 
@@ -167,7 +167,7 @@ pub(crate) const ROUTES: &[RestRoute] = &[
     http_post_route("/v1/loans/{what}", "createLoanEvents", Object("Outcomes"))
         .summary("Applies one loan event, or several in `events`. Each event is also described under its own path").body(RouteBody::Json("LoanEvent", r#"{"id":"100","loan_id":"50","product_id":"1","account_id":"7","amount":"90000"}"#)).usage(GeneratedClientUsage::Untyped),
     http_get_route("/v1/loans/{what}/statement", "getLoanStatement", Object("LoanStatement"))
-        .summary("Lists the postings of one loan's events").requires(Op::ReadLoans).query(parameters::LOAN_STATEMENT),
+        .summary("Lists the postings of one loan's events").requires(Op::ReadLoans).query(parameters::LOAN_STATEMENT_PARAMETERS),
     http_post_route("/v1/day-ends", "closeDays", First("DayEndOutcome"))
         .summary("Closes a business day on every shard; if the call is interrupted, the cluster continues, \
          and repeating the call waits for completion").body(RouteBody::Json("CloseDaysRequest", r#"{"through":"2026-03-31"}"#)),
@@ -183,15 +183,15 @@ pub(crate) const ROUTES: &[RestRoute] = &[
          {position, gap} for a range of history that cannot be read").requires(Op::ReadFeed).query(parameters::FEED_PARAMETERS).usage(GeneratedClientUsage::Untyped),
     http_get_route("/v1/general-ledger", "getGeneralLedger", Object("TrialBalance"))
         .summary("Returns account totals by ledger and code over all shards, either now or at the end of a \
-         business date").requires(Op::ReadSums).query(parameters::GENERAL_LEDGER),
+         business date").requires(Op::ReadSums).query(parameters::GENERAL_LEDGER_PARAMETERS),
     http_get_route("/v1/portfolio", "getPortfolio", Object("Portfolio"))
         .summary("Returns the loan portfolio by product, class, stage, age and vintage, over all shards").requires(Op::ReadSums),
     http_get_route("/v1/search/transfers", "searchTransfers", Page("TransferPage", "transfers"))
         .summary("Searches transfers by any combination of fields and ranges. A cross-shard payment is \
-         returned once, from payer to payee").requires(Op::Search).query(parameters::SEARCH_TRANSFERS),
+         returned once, from payer to payee").requires(Op::Search).query(parameters::SEARCH_TRANSFERS_PARAMETERS),
     http_get_route("/v1/search/accounts", "searchAccounts", Page("AccountPage", "accounts"))
         .summary("Searches the current state of accounts by any combination of fields and ranges. An internal \
-         bank account shows the sums of its parts").requires(Op::Search).query(parameters::SEARCH_ACCOUNTS),
+         bank account shows the sums of its parts").requires(Op::Search).query(parameters::SEARCH_ACCOUNTS_PARAMETERS),
     http_get_route("/v1/turnover", "getTurnover", Object("Turnovers"))
         .summary("Returns sums and counts by ledger and code, for a period or per day. A cross-shard transfer \
          is counted once").requires(Op::ReadSums).query(parameters::TURNOVER_PARAMETERS),
@@ -251,16 +251,16 @@ pub(crate) const ROUTES: &[RestRoute] = &[
         .summary("Revokes a role; needs a second security officer once grants are enforced").body(RouteBody::Json("RevokeRoleRequest", r#"{"principal":"person/clerk-1","role":"teller"}"#)).usage(GeneratedClientUsage::WriteWithoutKey),
     http_get_route("/v1/audit", "listAuditEntries", Object("AuditTrail"))
         .summary("Returns the most recent matching audit entries of all nodes").query(parameters::AUDIT_PARAMETERS),
-    http_get_route("/v1/accounts/{id}/documents/statement", "getStatementDocument", Binary(DOCUMENT_TYPES))
-        .summary("Renders an account's statement").query(parameters::STATEMENT_DOCUMENT),
-    http_get_route("/v1/loans/{what}/documents/schedule", "getScheduleDocument", Binary(DOCUMENT_TYPES))
+    http_get_route("/v1/accounts/{id}/documents/statement", "getStatementDocument", Binary(DOCUMENT_MEDIA_TYPES))
+        .summary("Renders an account's statement").query(parameters::STATEMENT_DOCUMENT_PARAMETERS),
+    http_get_route("/v1/loans/{what}/documents/schedule", "getScheduleDocument", Binary(DOCUMENT_MEDIA_TYPES))
         .summary("Renders a loan's repayment schedule").query(parameters::DOCUMENT_PARAMETERS),
-    http_get_route("/v1/loans/{what}/documents/reminder", "getReminderDocument", Binary(DOCUMENT_TYPES))
+    http_get_route("/v1/loans/{what}/documents/reminder", "getReminderDocument", Binary(DOCUMENT_MEDIA_TYPES))
         .summary("Renders the reminder for a loan that is past due").query(parameters::DOCUMENT_PARAMETERS),
-    http_get_route("/v1/transfers/{id}/documents/receipt", "getReceiptDocument", Binary(DOCUMENT_TYPES))
+    http_get_route("/v1/transfers/{id}/documents/receipt", "getReceiptDocument", Binary(DOCUMENT_MEDIA_TYPES))
         .summary("Renders the receipt for a payment").query(parameters::DOCUMENT_PARAMETERS),
     http_post_route("/v1/payment-files", "submitPaymentFile", Object("PaymentFile"))
-        .summary("Submits a payment file to this node, and executes it unless it needs approval").requires(Op::SubmitFile).query(parameters::SUBMIT_FILE).body(RouteBody::Binary("A payment file in any format that `fen batch submit` accepts")),
+        .summary("Submits a payment file to this node, and executes it unless it needs approval").requires(Op::SubmitFile).query(parameters::SUBMIT_FILE_PARAMETERS).body(RouteBody::Binary("A payment file in any format that `fen batch submit` accepts")),
     http_get_route("/v1/payment-files", "listPaymentFiles", Object("PaymentFileList"))
         .summary("Lists payment files").requires(Op::ReadFiles),
     http_get_route("/v1/payment-files/{id}", "lookupPaymentFile", Object("PaymentFile"))
@@ -272,7 +272,7 @@ pub(crate) const ROUTES: &[RestRoute] = &[
     http_post_route("/v1/payment-files/{id}/resume", "resumePaymentFile", Object("PaymentFile"))
         .summary("Executes the due items of a file that this node stores"),
     http_get_route("/v1/payment-files/{id}/report", "getPaymentFileReport", Binary(&["text/csv", "application/x-ndjson", "application/xml"]))
-        .summary("Returns the outcome of each item of a file that this node stores").requires(Op::ReadFiles).query(parameters::FILE_REPORT),
+        .summary("Returns the outcome of each item of a file that this node stores").requires(Op::ReadFiles).query(parameters::FILE_REPORT_PARAMETERS),
     http_get_route("/v1/openapi.json", "getDescription", Plain)
         .summary("Returns this API description").unrestricted().query(parameters::NUMBER_ENCODING_PARAMETERS).usage(GeneratedClientUsage::Untyped),
     http_get_route("/metrics", "getMetrics", Plain)

@@ -12,7 +12,7 @@
 //!   ..Fee                                  the fields of an object that is declared earlier
 //! ```
 //!
-//! A type is a name that [`field_type`] knows or the name of a schema. `T?` may be null, `[T]` is a list,
+//! A type is a name that [`field_type_schema`] knows or the name of a schema. `T?` may be null, `[T]` is a list,
 //! `[T]..16` has at most 16 elements, `{T}` is a map, and `u8:1..3` is a range.
 //!
 //! `ops/fen/tests/rest_schemas.rs` compares the schemas with what a running node accepts and returns.
@@ -65,7 +65,7 @@ pub(super) fn all_named_schemas() -> SchemasByName {
     for mut response in
         responses.into_iter().chain(Report::REST_ROUTES.iter().map(|report| (report.schema)()))
     {
-        extract_named(&mut response, &mut schemas);
+        extract_titled_schemas(&mut response, &mut schemas);
     }
     for (name, schema) in &mut schemas {
         if name.ends_with("Request") {
@@ -83,7 +83,7 @@ pub(super) fn all_named_schemas() -> SchemasByName {
 }
 
 /// Returns the name of the schema of a `fen exec` response that lists `result`, and adds that schema.
-pub(super) fn add_results(result: &str, schemas: &mut SchemasByName) -> String {
+pub(super) fn add_results_schema(result: &str, schemas: &mut SchemasByName) -> String {
     let name = format!("{result}Results");
     let properties =
         json!({"op": String::schema(), "results": {"type": "array", "items": schema_reference(result)}});
@@ -93,7 +93,7 @@ pub(super) fn add_results(result: &str, schemas: &mut SchemasByName) -> String {
 }
 
 /// Returns the name of a write operation's request schema.
-pub(super) fn request_name(operation: WriteOperation) -> String {
+pub(super) fn request_schema_name(operation: WriteOperation) -> String {
     format!("{operation:?}Request")
 }
 
@@ -118,7 +118,7 @@ fn add_operation_requests(schemas: &mut SchemasByName) {
         }
         let description = format!("The fields of `{}`.", spec.name);
         schemas.insert(
-            request_name(operation),
+            request_schema_name(operation),
             json!({"type": "object", "description": description, "required": spec.required, "properties": properties}),
         );
     }
@@ -138,10 +138,10 @@ fn add_enumerations(schemas: &mut SchemasByName) {
 }
 
 /// Moves every schema that has a title into `schemas`, and leaves a reference in its place.
-fn extract_named(node: &mut Value, schemas: &mut SchemasByName) {
+fn extract_titled_schemas(node: &mut Value, schemas: &mut SchemasByName) {
     let Some(fields) = node.as_object_mut() else { return };
     for child in fields.values_mut() {
-        extract_named(child, schemas);
+        extract_titled_schemas(child, schemas);
     }
     let Some(name) = fields.get("title").and_then(Value::as_str).map(str::to_owned) else { return };
     fields.remove("title");
@@ -194,7 +194,7 @@ fn inherit_schema_properties(object: &mut Value, other: &Value) {
 fn add_field(object: &mut Value, declaration: &str) {
     let mut words = declaration.splitn(3, ' ');
     let name = words.next().unwrap_or_default();
-    let mut schema = field_type(words.next().unwrap_or_default());
+    let mut schema = field_type_schema(words.next().unwrap_or_default());
     if let Some(description) = words.next() {
         schema["description"] = json!(description);
     }
@@ -205,22 +205,22 @@ fn add_field(object: &mut Value, declaration: &str) {
 }
 
 /// Returns the schema of a type in the notation of this module.
-pub(super) fn field_type(text: &str) -> Value {
+pub(super) fn field_type_schema(text: &str) -> Value {
     if let Some(inner) = text.strip_suffix('?') {
-        return nullable_schema(field_type(inner));
+        return nullable_schema(field_type_schema(inner));
     }
     if let Some((item, bound)) = text.strip_prefix('[').and_then(|rest| rest.rsplit_once(']')) {
-        let mut list = json!({"type": "array", "items": field_type(item)});
+        let mut list = json!({"type": "array", "items": field_type_schema(item)});
         if let Ok(length_max) = bound.trim_start_matches('.').parse::<u64>() {
             list["maxItems"] = json!(length_max);
         }
         return list;
     }
     if let Some(value) = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
-        return json!({"type": "object", "additionalProperties": field_type(value)});
+        return json!({"type": "object", "additionalProperties": field_type_schema(value)});
     }
     if let Some((integer, range)) = text.split_once(':') {
-        let mut schema = field_type(integer);
+        let mut schema = field_type_schema(integer);
         for (key, bound) in ["minimum", "maximum"].into_iter().zip(range.split("..")) {
             schema[key] = json!(bound.parse::<u64>().ok());
         }

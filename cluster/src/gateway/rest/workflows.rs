@@ -7,8 +7,8 @@
 use super::body::FullBody;
 use super::customers::customer_number;
 use super::parameters::RestQueryParameter;
-use super::reports::{ReportQuery, invalid_field, parse_id};
-use super::{coded_error, error_response, error_response_for_status, ok_json};
+use super::reports::{ParsedQueryString, invalid_field, parse_id};
+use super::{error_response, error_response_for_status, error_response_with_code, ok_json};
 use crate::gateway::{ExecuteError, Gateway};
 use axum::extract::RawPathParams;
 use axum::http::request::Parts;
@@ -32,7 +32,7 @@ pub(super) struct WorkflowRequest<'a> {
     pub(super) services: &'a UserWorkflows,
     /// The id in the path, if there is one.
     pub(super) id: &'a str,
-    pub(super) query: &'a ReportQuery<'a>,
+    pub(super) query: &'a ParsedQueryString<'a>,
     pub(super) body: &'a [u8],
 }
 
@@ -86,7 +86,7 @@ fn workflow_route(
             Err(error) => return error_response_for_status(StatusCode::FORBIDDEN, "", &error.to_string()),
         };
         let task = tokio::task::spawn_blocking(move || {
-            match ReportQuery::from_query_string(query.as_deref(), parameters) {
+            match ParsedQueryString::from_query_string(query.as_deref(), parameters) {
                 Ok(query) => {
                     workflow(&WorkflowRequest { services: &services, id: &id, query: &query, body: &body })
                         .unwrap_or_else(|failure| failure_response(&failure))
@@ -135,12 +135,12 @@ fn failure_response(failure: &WorkflowFailure) -> Response {
         "disk_full" => StatusCode::INSUFFICIENT_STORAGE,
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };
-    coded_error(status, *code, "", message)
+    error_response_with_code(status, *code, "", message)
 }
 
 /// Parses a parameter with a fixed set of values. The first is the default.
 fn parse_choice_parameter<T: Copy>(
-    query: &ReportQuery<'_>,
+    query: &ParsedQueryString<'_>,
     name: &str,
     values: &[(&str, T)],
 ) -> Result<T, ExecuteError> {
@@ -198,7 +198,7 @@ pub(super) fn download_receipt(request: &WorkflowRequest<'_>) -> WorkflowResult 
     download_document(request, DocumentSubject::Receipt(parse_id(request.id)?))
 }
 
-fn file_json(entry: &BatchEntry) -> Value {
+fn payment_file_json(entry: &BatchEntry) -> Value {
     let (file, progress) = (&entry.file, &entry.progress);
     let next_on = Date::from_business_date(entry.next_on).filter(|_| entry.state == BatchState::Waits);
     json!({
@@ -212,12 +212,12 @@ fn file_json(entry: &BatchEntry) -> Value {
 }
 
 pub(super) fn list_files(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    let files: Vec<Value> = request.services.list_payment_files()?.iter().map(file_json).collect();
+    let files: Vec<Value> = request.services.list_payment_files()?.iter().map(payment_file_json).collect();
     Ok(ok_json(json!({ "files": files }).to_string()))
 }
 
 pub(super) fn lookup_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    Ok(ok_json(file_json(&request.services.find_payment_file(parse_id(request.id)?)?).to_string()))
+    Ok(ok_json(payment_file_json(&request.services.find_payment_file(parse_id(request.id)?)?).to_string()))
 }
 
 pub(super) fn submit_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
@@ -232,11 +232,13 @@ pub(super) fn submit_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
         request.query.parameter_text("message_id"),
     );
     let entry = request.services.submit_file(request.body, rules, message_id, duplicates)?;
-    Ok(ok_json(file_json(&entry).to_string()))
+    Ok(ok_json(payment_file_json(&entry).to_string()))
 }
 
 fn apply_file_action(request: &WorkflowRequest<'_>, action: FileAction) -> WorkflowResult {
-    Ok(ok_json(file_json(&request.services.apply_file_action(parse_id(request.id)?, action)?).to_string()))
+    Ok(ok_json(
+        payment_file_json(&request.services.apply_file_action(parse_id(request.id)?, action)?).to_string(),
+    ))
 }
 
 pub(super) fn approve_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
@@ -251,9 +253,9 @@ pub(super) fn resume_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
     apply_file_action(request, FileAction::Resume)
 }
 
-pub(super) fn file_report(request: &WorkflowRequest<'_>) -> WorkflowResult {
+pub(super) fn download_payment_file_report(request: &WorkflowRequest<'_>) -> WorkflowResult {
     let formats =
         [("csv", ReportFormat::Csv), ("ndjson", ReportFormat::Ndjson), ("xml", ReportFormat::StatusReport)];
     let format = parse_choice_parameter(request.query, "format", &formats)?;
-    Ok(download_response(request.services.file_report(parse_id(request.id)?, format)?))
+    Ok(download_response(request.services.build_file_status_report(parse_id(request.id)?, format)?))
 }

@@ -76,7 +76,8 @@ impl Gateway {
                 results.insert(index, as_chain_result(result).ok_or_else(malformed_response)?);
             }
         }
-        self.burn_unmatched(&routes, || results.iter().map(|result| result.status).collect(), call).await?;
+        self.burn_unmatched_event_ids(&routes, || results.iter().map(|result| result.status).collect(), call)
+            .await?;
         Ok(wire::ChainResults { results })
     }
 }

@@ -71,7 +71,7 @@ pub(super) enum IssuerKeysError {
 }
 
 /// An issuer whose keys are refreshed for as long as a reference to it exists.
-pub(super) struct WatchedIssuer {
+pub(super) struct RefreshingTokenIssuer {
     pub(super) issuer: Arc<TokenValidator>,
     /// Triggers an immediate refresh.
     refresh_trigger: Arc<Notify>,
@@ -79,7 +79,7 @@ pub(super) struct WatchedIssuer {
     refresh_count: watch::Receiver<u64>,
 }
 
-impl WatchedIssuer {
+impl RefreshingTokenIssuer {
     /// Triggers a refresh and waits for it. Called when a token uses an unknown key.
     pub(super) async fn refresh_keys(&self) {
         let mut refresh_count = self.refresh_count.clone();
@@ -91,7 +91,7 @@ impl WatchedIssuer {
 }
 
 /// Creates the configured issuer.
-pub(super) fn build_watched_issuer(config: &TokensConfig) -> Result<WatchedIssuer, IssuerKeysError> {
+pub(super) fn build_watched_issuer(config: &TokensConfig) -> Result<RefreshingTokenIssuer, IssuerKeysError> {
     let issuer = Arc::new(TokenValidator::awaiting_keys(config.token_requirements()));
     if issuer_keys_url(&config.keys).is_none() {
         // Report an invalid file immediately.
@@ -110,7 +110,7 @@ pub(super) fn build_watched_issuer(config: &TokensConfig) -> Result<WatchedIssue
         refresh_trigger.clone(),
         count_sender,
     ));
-    Ok(WatchedIssuer { issuer, refresh_trigger, refresh_count })
+    Ok(RefreshingTokenIssuer { issuer, refresh_trigger, refresh_count })
 }
 
 /// Returns the URL of the keys, or `None` if they are in a file.

@@ -98,7 +98,7 @@ pub async fn take_and_verify_backup(
         let shards = try_join_all(started.parts.iter().map(|part| fetch.fetch_shard(part))).await;
         match shards {
             Ok(shards) => {
-                let directory = backup_directory.store_contents(&started.directory, fetch.scope)?;
+                let directory = backup_directory.store_by_hash(&started.directory, fetch.scope)?;
                 let manifest = Manifest {
                     version: MANIFEST_FORMAT_VERSION,
                     cluster: started.cluster_id,
@@ -107,7 +107,7 @@ pub async fn take_and_verify_backup(
                 };
                 let progress = *fetch.progress.lock().unwrap_or_else(PoisonError::into_inner);
                 let (is_checked, errors) = (started.is_checked, started.faults);
-                let corrupt = backup_directory.corrupt_files(fetch.scope)?;
+                let corrupt = backup_directory.find_missing_or_corrupt_files(fetch.scope)?;
                 let corrupt = corrupt.iter().map(|path| path.display().to_string()).collect();
                 break (
                     manifest,
@@ -188,21 +188,21 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         self.fetch_pages(part, &contents.pages).await?;
         Ok(ManifestShardEntry {
             group: part.group,
-            contents: self.backup_directory.store_contents(&listed, self.scope)?,
+            contents: self.backup_directory.store_by_hash(&listed, self.scope)?,
         })
     }
 
     /// Returns whether a file is present. Its contents are verified if it is due; otherwise only its name and
     /// size are checked.
-    fn has_file(&self, path: &Path, size: u64, is_valid: impl Fn(&[u8]) -> bool) -> bool {
+    fn has_valid_file(&self, path: &Path, size: u64, is_valid: impl Fn(&[u8]) -> bool) -> bool {
         let is_valid: &dyn Fn(&[u8]) -> bool = &is_valid;
-        self.backup_directory.has_file(path, size, self.scope.includes_file(path).then_some(is_valid))
+        self.backup_directory.has_valid_file(path, size, self.scope.includes_file(path).then_some(is_valid))
     }
 
     async fn fetch_segment(&self, part: &wire::BackupPart, segment: &SegmentPart) -> Result<(), BackupError> {
         let SegmentPart { number, hash, size } = *segment;
         let path = self.backup_directory.segment_path(&file_name(number, &hash));
-        let is_present = self.has_file(&path, size, |bytes| SegmentHash::compute(bytes) == hash);
+        let is_present = self.has_valid_file(&path, size, |bytes| SegmentHash::compute(bytes) == hash);
         if !is_present {
             let selector = |offset| What::Segment(wire::SegmentPieceRequest { number, offset });
             let bytes = self.read_all_chunks(part, selector).await?;
@@ -211,7 +211,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
             }
             self.backup_directory.write(&path, &bytes)?;
         }
-        self.update_progress(|progress| progress.add_bytes(size, !is_present));
+        self.update_progress(|progress| progress.record_bytes_done(size, !is_present));
         Ok(())
     }
 
@@ -221,10 +221,10 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         for page in pages {
             let path = self.backup_directory.page_path(page.hash);
             let is_valid = |bytes: &[u8]| Sha256::digest(bytes)[..page.hash.len()] == page.hash;
-            if seen.insert(page.hash) && !self.has_file(&path, PAGE_BYTES as u64, is_valid) {
+            if seen.insert(page.hash) && !self.has_valid_file(&path, PAGE_BYTES as u64, is_valid) {
                 missing.push(*page);
             } else {
-                self.update_progress(|progress| progress.add_bytes(PAGE_BYTES as u64, false));
+                self.update_progress(|progress| progress.record_bytes_done(PAGE_BYTES as u64, false));
             }
         }
         for batch in missing.chunks(PAGES_PER_CHUNK) {
@@ -242,14 +242,14 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
                 }
                 self.backup_directory.write(&self.backup_directory.page_path(page.hash), bytes)?;
             }
-            self.update_progress(|progress| progress.add_bytes(chunk.content.len() as u64, true));
+            self.update_progress(|progress| progress.record_bytes_done(chunk.content.len() as u64, true));
         }
         Ok(())
     }
 }
 
 impl BackupProgress {
-    fn add_bytes(&mut self, bytes: u64, is_fetched: bool) {
+    fn record_bytes_done(&mut self, bytes: u64, is_fetched: bool) {
         self.bytes_done += bytes;
         self.bytes_fetched += if is_fetched { bytes } else { 0 };
     }

@@ -18,7 +18,7 @@ use crate::node::log_archive::{self, ArchivePosition, LogArchiveCatalogue, Verif
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::{FailedCommand, ShardFailures};
 use crate::shard::snapshot::SnapshotContents;
-use crate::shard::{ShardMachine, TIME_PAGE, log_time_in, read_meta};
+use crate::shard::{ShardMachine, TIME_PAGE, decode_latest_log_time, read_snapshot_mark};
 use bytes::Bytes;
 use fen_net::ReleaseVersions;
 use fen_raft::{
@@ -96,25 +96,27 @@ pub(super) fn log_starts_after_backup(
     backup_dir: &BackupDirectory,
     manifest: &Manifest,
 ) -> Result<Option<LogStarts>, BackupError> {
-    let stored = DirectoryBackup::read(&backup_dir.read_contents(&manifest.directory)?);
+    let stored = DirectoryBackup::read(&backup_dir.read_by_hash(&manifest.directory)?);
     let stored = stored.map_err(|error| rejection_error(error.to_string()))?;
     let directory = stored.directory();
     let has_log_times = directory.behaviour >= log_time::LOG_TIME_BEHAVIOUR_MIN
         && directory.shards.iter().all(|shard| shard.behaviour >= log_time::LOG_TIME_BEHAVIOUR_MIN);
-    let Some((index, latest)) = stored.log_position().filter(|(_, latest)| has_log_times && *latest > 0)
+    let Some((index, latest)) =
+        stored.last_index_and_log_time().filter(|(_, latest)| has_log_times && *latest > 0)
     else {
         return Ok(None);
     };
     let mut starts = LogStarts::from([(GroupId::DIRECTORY.0, LogStart { index, latest })]);
     for part in &manifest.shards {
-        let contents = SnapshotContents::decode(Bytes::from(backup_dir.read_contents(&part.contents)?));
+        let contents = SnapshotContents::decode(Bytes::from(backup_dir.read_by_hash(&part.contents)?));
         let contents = contents.ok_or_else(|| BackupError::Corrupt(part.contents.clone()))?;
-        let position =
-            read_meta(&contents.header).map_err(|error| rejection_error(error.to_string()))?.position;
+        let position = read_snapshot_mark(&contents.header)
+            .map_err(|error| rejection_error(error.to_string()))?
+            .position;
         let latest = match contents.pages.iter().find(|page| page.id == TIME_PAGE) {
             Some(page) => {
                 let path = backup_dir.page_path(page.hash);
-                log_time_in(&backup_dir.read(&path)?)
+                decode_latest_log_time(&backup_dir.read(&path)?)
             }
             None => 0,
         };
@@ -126,14 +128,14 @@ pub(super) fn log_starts_after_backup(
 
 /// Opens the archive directory. A missing directory is treated as not mounted, rather than as an empty
 /// archive.
-pub(super) fn archive_disk(path: &Path) -> Result<Arc<dyn Disk>, BackupError> {
+pub(super) fn open_archive_disk(path: &Path) -> Result<Arc<dyn Disk>, BackupError> {
     let disk = fen_objects::open_archive(path).map_err(file_error(path))?;
     disk.list(Path::new("")).map_err(file_error(path))?;
     Ok(disk)
 }
 
 /// Returns the latest backup taken before the target time.
-pub(super) fn backup_before(
+pub(super) fn latest_backup_before(
     backup_dir: &BackupDirectory,
     target: &RestorePoint,
 ) -> Result<String, BackupError> {
@@ -194,7 +196,7 @@ pub(super) struct ArchivedLog {
 impl ArchivedLog {
     pub(super) fn find(disk: &dyn Disk, owner: LogOwner, start: LogStart) -> Result<Self, BackupError> {
         let catalogue = LogArchiveCatalogue::open(disk, owner)?;
-        let files = catalogue.chain_from(start.index + 1);
+        let files = catalogue.contiguous_ranges_from(start.index + 1);
         let anchor = catalogue.ranges().iter().rfind(|file| file.last == start.index).copied();
         let next = files.last().map_or(start.index, |file| file.last) + 1;
         let latest = files.iter().map(|file| file.time).fold(start.latest, u64::max);
@@ -226,11 +228,11 @@ impl ArchivedLogs {
         manifest: &Manifest,
         target: &RestorePoint,
     ) -> Result<Self, BackupError> {
-        Self::open_without(backup_dir, manifest, target, None)
+        Self::open_with_lost_shard(backup_dir, manifest, target, None)
     }
 
     /// Like [`Self::open`], but the log of the `lost` shard may end earlier.
-    pub(super) fn open_without(
+    pub(super) fn open_with_lost_shard(
         backup_dir: &BackupDirectory,
         manifest: &Manifest,
         target: &RestorePoint,
@@ -251,7 +253,7 @@ impl ArchivedLogs {
         }
         let cluster = u128::from_str_radix(&manifest.cluster, 16)
             .map_err(|error| rejection_error(error.to_string()))?;
-        let disk = archive_disk(&target.archive)?;
+        let disk = open_archive_disk(&target.archive)?;
         let mut logs = Self { disk, cluster, parts: BTreeMap::new(), copies: Vec::new() };
         logs.add_new_shards(&mut starts, until)?;
         let mut contiguous = BTreeMap::new();
@@ -320,7 +322,7 @@ impl ArchivedLogs {
     }
 
     /// Returns the highest index that the archive knows of a group's log, even beyond a gap.
-    pub(super) fn archive_end(&self, group: u32) -> Result<u64, BackupError> {
+    pub(super) fn last_archived_index(&self, group: u32) -> Result<u64, BackupError> {
         let (disk, owner) = (&*self.disk, self.log_owner(group));
         let reached = ArchivePosition::read(disk, owner)?.map_or(0, |reached| reached.next);
         let known = reached.max(self.parts.get(&group).map_or(0, |part| part.through));
@@ -397,7 +399,7 @@ impl ArchivedLogs {
     }
 
     /// Returns the cluster directory as of a log time up to the target time.
-    pub(super) fn directory_until(
+    pub(super) fn cluster_directory_as_of(
         &self,
         stored: DirectoryBackup,
         until: u64,
@@ -415,7 +417,7 @@ impl ArchivedLogs {
         &self,
         stored: DirectoryBackup,
     ) -> Result<DirectoryBackup, BackupError> {
-        let mut stored = self.directory_until(stored, u64::MAX)?;
+        let mut stored = self.cluster_directory_as_of(stored, u64::MAX)?;
         let has_parent_log = |copy: &SplitCopy| {
             self.parts
                 .get(&copy.parent)
@@ -480,11 +482,11 @@ pub fn is_archived_without(
     target: &RestorePoint,
     lost: u32,
 ) -> Result<bool, BackupError> {
-    let manifest = backup_dir.read_manifest(&backup_before(backup_dir, target)?)?;
+    let manifest = backup_dir.read_manifest(&latest_backup_before(backup_dir, target)?)?;
     let cluster =
         u128::from_str_radix(&manifest.cluster, 16).map_err(|error| rejection_error(error.to_string()))?;
     let mut starts = log_starts_after_backup(backup_dir, &manifest)?.unwrap_or_default();
-    let disk = archive_disk(&target.archive)?;
+    let disk = open_archive_disk(&target.archive)?;
     let mut logs = ArchivedLogs { disk, cluster, parts: BTreeMap::new(), copies: Vec::new() };
     logs.add_new_shards(&mut starts, target.nanoseconds)?;
     for (group, start) in starts.into_iter().filter(|(group, _)| *group != lost) {
@@ -496,7 +498,7 @@ pub fn is_archived_without(
 }
 
 /// Opens a shard's ledger without threads, so that nothing holds its directory open once it is dropped.
-pub(super) fn open_machine(group: u32, shard_dir: &ShardDir) -> io::Result<ShardMachine> {
+pub(super) fn open_shard_machine(group: u32, shard_dir: &ShardDir) -> io::Result<ShardMachine> {
     let executor = Executor::Tasks(Arc::new(NoDelay));
     ShardMachine::open(
         group,
@@ -521,7 +523,7 @@ pub(super) fn replay_and_checkpoint(
     let mut machine = loop {
         failures.set_skip_list(skipped.clone());
         let mut machine =
-            open_machine(group, shard_dir).map_err(replay_error)?.with_failures(failures.clone());
+            open_shard_machine(group, shard_dir).map_err(replay_error)?.with_failures(failures.clone());
         let applied = apply(&mut machine);
         // The cluster listed this failure after the target time, or never got that far.
         match failures.failed_command().filter(FailedCommand::can_be_skipped) {

@@ -19,7 +19,7 @@ use crate::node::customers::key_archive::ArchiveSource;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::FailedCommand;
 use crate::shard::snapshot::SnapshotContents;
-use crate::shard::{TIME_PAGE, set_last_followed_index, set_meta, shard_dir};
+use crate::shard::{TIME_PAGE, replace_snapshot_mark, set_last_followed_index, shard_dir};
 use bytes::Bytes;
 use fen_api::wire;
 use fen_ledger::checkpoint;
@@ -34,7 +34,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// Marker file that exists in a node's data directory while a restore is in progress.
-const RESTORE_MARKER: &str = "RESTORING";
+const RESTORE_MARKER_FILE: &str = "RESTORING";
 
 /// The result of a restore.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -51,7 +51,7 @@ pub struct RestoreOutcome {
 
 /// Returns whether a node's data directory contains an incomplete restore.
 pub fn is_partially_restored(disk: &dyn Disk) -> bool {
-    disk.open(Path::new(RESTORE_MARKER)).is_ok()
+    disk.open(Path::new(RESTORE_MARKER_FILE)).is_ok()
 }
 
 /// Restores the data of all nodes, or of `only` one. `configs` must list every node of the new cluster.
@@ -80,7 +80,7 @@ pub fn restore_standby(
 
 /// Restores to a point in time after the backup by replaying the archived logs. Without a name, uses the
 /// latest backup before that time.
-pub fn restore_until(
+pub fn restore_to_point_in_time(
     backup_dir: impl Into<BackupDirectory>,
     (backup, target): (Option<&str>, &RestorePoint),
     configs: &[Config],
@@ -116,13 +116,13 @@ fn restore_all_nodes(
 ) -> Result<RestoreOutcome, BackupError> {
     let backup = match (backup, target) {
         (Some(name), _) => name.to_owned(),
-        (None, Some(target)) => point_in_time::backup_before(backup_dir, target)?,
+        (None, Some(target)) => point_in_time::latest_backup_before(backup_dir, target)?,
         (None, None) => backup_dir.list_backups()?.pop().ok_or_else(|| {
             BackupError::Rejected(format!("{}: no completed backup found", backup_dir.path.display()))
         })?,
     };
     let manifest = backup_dir.read_manifest(&backup)?;
-    let stored = DirectoryBackup::read(&backup_dir.read_contents(&manifest.directory)?);
+    let stored = DirectoryBackup::read(&backup_dir.read_by_hash(&manifest.directory)?);
     let stored = stored.map_err(|error| {
         BackupError::Rejected(format!("{backup}: cannot read its cluster directory: {error}"))
     })?;
@@ -151,7 +151,7 @@ fn restore_all_nodes(
     let mut contents = Vec::new();
     for shard in directory.directory().all_shard_entries() {
         let (group, holders) = (shard.group, &shard.holders);
-        let decoded = ancestor_contents(
+        let decoded = read_ancestor_snapshot(
             backup_dir,
             &manifest,
             logs.map_or(group, |logs| logs.shard_log_lineage(group)[0].0),
@@ -169,7 +169,7 @@ fn restore_all_nodes(
             let archive =
                 fen_objects::absolute_location(&target.archive).map_err(file_error(&target.archive))?;
             let source = ArchiveSource { archive, cluster: manifest.cluster.clone() };
-            source.write_to_node(&config.data).map_err(file_error(&config.data))?;
+            source.write_to_data_directory(&config.data).map_err(file_error(&config.data))?;
         }
     }
     Ok(RestoreOutcome {
@@ -181,7 +181,7 @@ fn restore_all_nodes(
 }
 
 /// Returns the snapshot in the backup from which a shard's ledger derives.
-pub(super) fn ancestor_contents(
+pub(super) fn read_ancestor_snapshot(
     backup_dir: &BackupDirectory,
     manifest: &Manifest,
     group: u32,
@@ -189,7 +189,7 @@ pub(super) fn ancestor_contents(
     let part = manifest.shards.iter().find(|part| part.group == group);
     let part =
         part.ok_or_else(|| BackupError::Rejected(format!("the backup does not contain shard {group}")))?;
-    let bytes = Bytes::from(backup_dir.read_contents(&part.contents)?);
+    let bytes = Bytes::from(backup_dir.read_by_hash(&part.contents)?);
     SnapshotContents::decode(bytes).ok_or_else(|| BackupError::Corrupt(part.contents.clone()))
 }
 
@@ -246,7 +246,7 @@ impl RestoreJob<'_> {
         let data = &config.data;
         let disk = RealDisk::open(data).map_err(|error| BackupError::Rejected(error.to_string()))?;
         let disk: Arc<dyn Disk> = Arc::new(disk);
-        let marker_path = Path::new(RESTORE_MARKER);
+        let marker_path = Path::new(RESTORE_MARKER_FILE);
         if !is_partially_restored(&*disk) {
             for name in ["log", "shards", "directory"] {
                 if data.join(name).exists() {
@@ -370,7 +370,7 @@ pub(super) fn unpack_backup(
     }
     let mut header = contents.header.to_vec();
     if let Some((mark, _)) = start {
-        set_meta(&mut header, mark).map_err(io_error)?;
+        replace_snapshot_mark(&mut header, mark).map_err(io_error)?;
     }
     draft.finish(&header).map_err(|error| io_error(io::Error::other(error)))?;
     Ok(())

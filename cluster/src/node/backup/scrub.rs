@@ -47,7 +47,10 @@ impl VerificationScope {
 impl BackupDirectory {
     /// Returns the files of all backups that are missing or do not match their hash. Hashes are checked only
     /// for the files due in this run.
-    pub(super) fn corrupt_files(&self, scope: VerificationScope) -> Result<Vec<PathBuf>, BackupError> {
+    pub(super) fn find_missing_or_corrupt_files(
+        &self,
+        scope: VerificationScope,
+    ) -> Result<Vec<PathBuf>, BackupError> {
         let list = self.path.join(CORRUPT_LIST_FILE);
         let previously_corrupt =
             String::from_utf8(self.storage.read(&list).unwrap_or_default()).unwrap_or_default();
@@ -91,7 +94,7 @@ impl BackupDirectory {
                 }
                 // The files in a corrupt list are unknown, but the list itself is reported as corrupt.
                 let listed = self
-                    .read_contents(&contents)
+                    .read_by_hash(&contents)
                     .ok()
                     .and_then(|listed| SnapshotContents::decode(listed.into()));
                 let Some(listed) = listed else { continue };

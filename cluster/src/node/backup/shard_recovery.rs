@@ -22,7 +22,7 @@ mod steps;
 pub use reconcile::RecoveredTransfer;
 
 use super::point_in_time::{self, ArchivedLogs, RestorePoint, replay_and_checkpoint};
-use super::restore::{ancestor_contents, unpack_backup};
+use super::restore::{read_ancestor_snapshot, unpack_backup};
 use super::{BackupDirectory, BackupError, Manifest, file_error, raft_members_from_configs, rejection_error};
 use crate::config::Config;
 use crate::directory::{Directory, DirectoryBackup};
@@ -31,7 +31,7 @@ use crate::node::customers::key_archive::ArchiveSource;
 use crate::node::write_ahead_log;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::snapshot::install;
-use crate::shard::{ShardMachine, TIME_PAGE, log_time_in, restore_ledger, shard_dir};
+use crate::shard::{ShardMachine, TIME_PAGE, decode_latest_log_time, restore_ledger, shard_dir};
 use fen_book::AccountId;
 use fen_book::home::{Home, home};
 use fen_net::ReleaseVersions;
@@ -130,7 +130,7 @@ pub fn recover_shard(
     }
     let disk = RealDisk::open(&config.data).map_err(|error| rejection_error(error.to_string()))?;
     let target = RestorePoint { nanoseconds: request.until, archive: archive.directory.clone() };
-    let backup = point_in_time::backup_before(&backup_dir, &target)?;
+    let backup = point_in_time::latest_backup_before(&backup_dir, &target)?;
     let manifest = backup_dir.read_manifest(&backup)?;
     if u128::from_str_radix(&manifest.cluster, 16).ok()
         != Some(config.cluster_id().map_err(rejection_error)?.0)
@@ -140,7 +140,7 @@ pub fn recover_shard(
             manifest.cluster
         )));
     }
-    let logs = ArchivedLogs::open_without(&backup_dir, &manifest, &target, Some(request.group))?;
+    let logs = ArchivedLogs::open_with_lost_shard(&backup_dir, &manifest, &target, Some(request.group))?;
     let disk = fen_objects::with_remote_history(Arc::new(disk));
     let mut job = ShardRecoveryJob {
         request,
@@ -151,7 +151,7 @@ pub fn recover_shard(
         disk,
     };
     job.directory = job.restore_directory_at(request.until)?;
-    job.check_replicas()?;
+    job.check_no_conflicting_replica()?;
     job.check_suspense_accounts()?;
     job.remove_scratch_dir(Path::new(RECOVERY_SCRATCH_DIR))?;
     let recovered = job.run(backup);
@@ -172,13 +172,13 @@ impl ShardRecoveryJob<'_> {
     }
 
     fn restore_directory_at(&self, time: u64) -> Result<Directory, BackupError> {
-        let stored = DirectoryBackup::read(&self.backup_dir.read_contents(&self.manifest.directory)?);
+        let stored = DirectoryBackup::read(&self.backup_dir.read_by_hash(&self.manifest.directory)?);
         let stored = stored.map_err(|error| rejection_error(error.to_string()))?;
-        Ok(self.logs.directory_until(stored, time)?.directory().clone())
+        Ok(self.logs.cluster_directory_as_of(stored, time)?.directory().clone())
     }
 
     /// Checks that no other replica can lead the shard or contradict this one.
-    fn check_replicas(&self) -> Result<(), BackupError> {
+    fn check_no_conflicting_replica(&self) -> Result<(), BackupError> {
         let (group, node, directory) = (self.request.group, self.request.config.node, &self.directory);
         let shard = directory
             .shard_entry(GroupId(group))
@@ -229,7 +229,7 @@ impl ShardRecoveryJob<'_> {
         let checkpoint = ledger.open_checkpoint_store().map_err(self.io_error())?.current();
         checkpoint.read(TIME_PAGE, &mut page).map_err(io::Error::other).map_err(self.io_error())?;
         drop(checkpoint);
-        let complete_until = log_time_in(&page).max(self.logs.complete_until(group)?);
+        let complete_until = decode_latest_log_time(&page).max(self.logs.complete_until(group)?);
         let earlier = self.restore_directory_at(complete_until)?;
         let is_split = |directory: &Directory| {
             directory
@@ -253,7 +253,7 @@ impl ShardRecoveryJob<'_> {
                 &journal,
             )
         };
-        let updates = reconcile::directory_updates(group, &earlier, &self.directory);
+        let updates = reconcile::directory_update_commands(group, &earlier, &self.directory);
         let plan = reconcile::plan_reconciliation(&open, &updates, &steps, self.request.suspense)
             .map_err(self.io_error())?;
         let plan = plan.map_err(rejection_error)?;
@@ -281,16 +281,16 @@ impl ShardRecoveryJob<'_> {
     }
 
     /// A mark for checkpoints in the scratch directory, at the start of a new shard's log.
-    fn scratch_mark(&self) -> SnapshotMark {
+    fn scratch_snapshot_mark(&self) -> SnapshotMark {
         SnapshotMark::initial(&raft_members_from_configs(&[self.request.config]))
     }
 
     /// Writes the state from which a shard's own archived log continues into a scratch directory.
-    fn restore_base(&self, group: u32) -> Result<ShardDir, BackupError> {
+    fn restore_base_state_to_scratch(&self, group: u32) -> Result<ShardDir, BackupError> {
         let ledger = ShardDir::open(self.disk.clone(), Self::scratch_dir(&group.to_string()))
             .map_err(self.io_error())?;
         let lineage = self.logs.shard_log_lineage(group);
-        let contents = ancestor_contents(self.backup_dir, &self.manifest, lineage[0].0)?;
+        let contents = read_ancestor_snapshot(self.backup_dir, &self.manifest, lineage[0].0)?;
         unpack_backup(
             self.backup_dir,
             &contents,
@@ -302,7 +302,7 @@ impl ShardRecoveryJob<'_> {
             self.logs.apply(
                 *log,
                 &ledger,
-                (self.scratch_mark(), self.directory.skipped_commands_of_shard(log.0)),
+                (self.scratch_snapshot_mark(), self.directory.skipped_commands_of_shard(log.0)),
                 &mut |_bytes| {},
             )?;
         }
@@ -311,12 +311,12 @@ impl ShardRecoveryJob<'_> {
 
     /// Rebuilds the lost shard's ledger as far as any log reaches. Also returns whether this node contributed.
     fn rebuild_ledger(&self, local: &LocalLog) -> Result<(ShardDir, bool), BackupError> {
-        let (group, ledger) = (self.request.group, self.restore_base(self.request.group)?);
+        let (group, ledger) = (self.request.group, self.restore_base_state_to_scratch(self.request.group)?);
         let apply = |machine: &mut ShardMachine, position, batch: &EntryBatch| {
             machine.apply(position, batch, ResponseRecipient::Discard).map(drop).map_err(self.io_error())
         };
         let (mut archived, mut is_from_replica) = (LogPosition::default(), false);
-        let checkpoint = || (self.scratch_mark(), self.directory.skipped_commands_of_shard(group));
+        let checkpoint = || (self.scratch_snapshot_mark(), self.directory.skipped_commands_of_shard(group));
         replay_and_checkpoint(group, &ledger, checkpoint(), &mut |machine| {
             archived = machine.meta().position.unwrap_or_default();
             for batches in self.logs.entry_batches(group) {
@@ -358,18 +358,18 @@ impl ShardRecoveryJob<'_> {
             .map(|shard| shard.group)
             .filter(|group| *group != self.request.group)
         {
-            let ledger = self.restore_base(group)?;
+            let ledger = self.restore_base_state_to_scratch(group)?;
             replay_and_checkpoint(
                 group,
                 &ledger,
-                (self.scratch_mark(), self.directory.skipped_commands_of_shard(group)),
+                (self.scratch_snapshot_mark(), self.directory.skipped_commands_of_shard(group)),
                 &mut |machine| {
                     for batches in self.logs.entry_batches(group) {
                         for (position, batch) in batches? {
                             collector.apply(machine, position, &batch).map_err(self.io_error())?;
                         }
                     }
-                    collector.add_open(machine.books());
+                    collector.add_awaited_steps(machine.books());
                     Ok(())
                 },
             )?;
@@ -389,7 +389,7 @@ impl ShardRecoveryJob<'_> {
         // The term is one in which this node has voted, and the index leaves a gap after every surviving entry.
         let position = LogPosition {
             term: last.term,
-            index: last.index.max(self.logs.archive_end(group)?) + NEW_LOG_INDEX_GAP,
+            index: last.index.max(self.logs.last_archived_index(group)?) + NEW_LOG_INDEX_GAP,
         };
         let node = self
             .directory
@@ -415,7 +415,7 @@ impl ShardRecoveryJob<'_> {
         let archive = config.archive.as_ref().map_or(Path::new(""), |archive| &archive.directory);
         let archive = fen_objects::absolute_location(archive).map_err(file_error(archive))?;
         let keys = ArchiveSource { archive, cluster: self.manifest.cluster.clone() };
-        keys.write_to_node(&config.data).map_err(self.io_error())?;
+        keys.write_to_data_directory(&config.data).map_err(self.io_error())?;
         let current = self.replica_dir()?;
         let next = current.next_checkpoint_dir().map_err(self.io_error())?;
         copy_checkpoint(group, ledger, &next).and_then(|()| next.activate(&current)).map_err(self.io_error())
@@ -439,7 +439,7 @@ fn apply_command(
 
 /// Copies a ledger's checkpoint and the segments that the target lacks.
 fn copy_checkpoint(group: u32, from: &ShardDir, to: &ShardDir) -> io::Result<()> {
-    let snapshot = point_in_time::open_machine(group, from)?.state_snapshot()?;
+    let snapshot = point_in_time::open_shard_machine(group, from)?.state_snapshot()?;
     let snapshot = snapshot.ok_or_else(|| io::Error::other(format!("shard {group} has no checkpoint")))?;
     install::unpack_snapshot(&*snapshot.content, to, &to.open_journal()?, None)
 }

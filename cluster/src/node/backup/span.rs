@@ -2,7 +2,7 @@
 //! files no backup needs.
 
 use super::point_in_time::{
-    ArchivedLog, LogStart, LogStarts, RestorePoint, archive_disk, log_starts_after_backup, verify_file,
+    ArchivedLog, LogStart, LogStarts, RestorePoint, log_starts_after_backup, open_archive_disk, verify_file,
 };
 use super::splits::{LoggedSplit, read_logged_splits};
 use super::{BackupDirectory, BackupError};
@@ -49,7 +49,7 @@ struct ArchivedLogVerifier {
 impl ArchivedLogVerifier {
     /// Returns the starts of the shards that splits created after a backup, and the log time of the first split that a
     /// restore cannot reproduce.
-    fn new_shards(
+    fn find_shards_created_by_splits(
         &mut self,
         disk: &dyn Disk,
         cluster: u128,
@@ -134,14 +134,14 @@ pub fn find_restorable_span(
     let id = u128::from_str_radix(&cluster, 16).map_err(|_none| {
         BackupError::Rejected(format!("{}: no completed backup found", backup_dir.path.display()))
     })?;
-    let disk = archive_disk(archive)?;
+    let disk = open_archive_disk(archive)?;
     let mut span = RestorableSpan::default();
     let mut verifier = ArchivedLogVerifier::default();
     // The first entry of each group's log that some backup needs. That includes its own last entry, which ties it to the archive.
     let mut needed: BTreeMap<u32, u64> = BTreeMap::new();
     for manifest in manifests.iter().filter(|manifest| manifest.cluster == cluster) {
         let Some(starts) = log_starts_after_backup(&backup_dir, manifest)? else { continue };
-        let (added, mut until) = verifier.new_shards(&*disk, id, &starts)?;
+        let (added, mut until) = verifier.find_shards_created_by_splits(&*disk, id, &starts)?;
         let from = starts.values().map(|start| start.latest).max().unwrap_or(0);
         for (group, start) in starts.iter().chain(&added) {
             let first = needed.entry(*group).or_insert(start.index);
@@ -182,7 +182,7 @@ pub fn find_restorable_span(
         }
         span.corrupt.append(&mut catalogue.corrupt);
         if span.is_removed {
-            catalogue.remove_before(&*disk, owner, first, u64::from(std::process::id()) << 32)?;
+            catalogue.remove_files_before(&*disk, owner, first, u64::from(std::process::id()) << 32)?;
         }
     }
     span.corrupt.extend(verifier.errors);

@@ -58,7 +58,7 @@ impl BackupStorage {
     }
 
     /// Reads the start of a file that has at least this many bytes.
-    pub(super) fn read_start(&self, path: &Path, bytes: u64) -> io::Result<Vec<u8>> {
+    pub(super) fn read_file_prefix(&self, path: &Path, bytes: u64) -> io::Result<Vec<u8>> {
         if let Some((bucket, key)) = self.bucket_and_path(path)? {
             return bucket.get_range(key, 0..bytes);
         }

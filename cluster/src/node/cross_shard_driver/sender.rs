@@ -92,7 +92,7 @@ impl StepSender {
     pub(super) async fn record_responses(&self, responses: &TargetShardResponses) -> Result<(), ServeError> {
         let decided =
             responses.decisions.chunks(TRANSFERS_PER_STEP_MAX).map(|chunk| self.record_decisions(chunk));
-        let ended = responses.ended.chunks(TRANSFERS_PER_STEP_MAX).map(|chunk| self.record_ends(chunk));
+        let ended = responses.ended.chunks(TRANSFERS_PER_STEP_MAX).map(|chunk| self.record_leg_ends(chunk));
         let (decided, ended) = join(join_all(decided), join_all(ended)).await;
         decided.into_iter().chain(ended).collect()
     }
@@ -108,7 +108,7 @@ impl StepSender {
         Ok(())
     }
 
-    async fn record_ends(&self, ids: &[TransferId]) -> Result<(), ServeError> {
+    async fn record_leg_ends(&self, ids: &[TransferId]) -> Result<(), ServeError> {
         self.submit_with_retry(
             StepDestination::Source,
             &encode_step_command(StepDestination::Source, kind::RECORD_LEG_END_ON_SOURCE, ids),
@@ -125,7 +125,7 @@ impl StepSender {
     }
 
     /// Returns whether a transfer now belongs to another stream.
-    fn has_moved(&self, destination: StepDestination<'_>) -> bool {
+    fn has_any_transfer_changed_stream(&self, destination: StepDestination<'_>) -> bool {
         let StepDestination::Target(key, transfers) = destination else { return false };
         let directory = self.router.directory();
         transfers.iter().any(|transfer| StreamKey::for_transfer(transfer, self.source, &directory) != key)
@@ -135,7 +135,8 @@ impl StepSender {
     async fn try_send_to_leader(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
         let (leader, started) = (self.leaders.take(group), Instant::now());
         let timeout = if leader.is_some() { KNOWN_LEADER_TIMEOUT } else { STEP_ATTEMPT_TIMEOUT };
-        let response = self.router.request_via(leader, group, request, started + timeout).await?;
+        let response =
+            self.router.request_with_leader_hint(leader, group, request, started + timeout).await?;
         // The router tries this node first anyway.
         if response.leader != self.router.node() {
             self.leaders.record_leader_response(group, response.leader, started.elapsed());
@@ -165,7 +166,7 @@ impl StepSender {
             if matches!(error, ServeError::Rejected(_)) {
                 tracing::error!(source = self.source, target = group.0, fault = %error, "cross-shard step rejected");
             }
-            if self.has_moved(destination) {
+            if self.has_any_transfer_changed_stream(destination) {
                 return Err(ServeError::Busy);
             }
             if !self.proposer.group().status().is_leader {
@@ -213,7 +214,7 @@ impl StepSender {
         let mut requested: Vec<Transfer> = transfers.iter().map(|transfer| transfer.transfer).collect();
         let (mut decisions, failing) = self.run_step(target, kind::APPLY_LEG_ON_TARGET, &requested).await?;
         if !failing.is_empty() {
-            decisions = self.abort_failing(target, &mut requested, (decisions, failing)).await?;
+            decisions = self.abort_failing_payments(target, &mut requested, (decisions, failing)).await?;
         }
         let decisions = steps::copy_unaligned_records::<LegDecision>(&decisions).unwrap_or_default();
         if !decisions.iter().map(|decision| decision.id).eq(requested.iter().map(|transfer| transfer.id)) {
@@ -224,7 +225,7 @@ impl StepSender {
 
     /// Has the target permanently reject the payments on which it fails deterministically, which returns the
     /// payers' funds. These payments are moved to the end of both the result and `requested`.
-    async fn abort_failing(
+    async fn abort_failing_payments(
         &self,
         target: StepDestination<'_>,
         requested: &mut Vec<Transfer>,

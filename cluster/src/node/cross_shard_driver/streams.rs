@@ -56,7 +56,7 @@ impl StreamKey {
         };
         Self {
             to: slot.and_then(|slot| directory.shard_of_slot(slot)).unwrap_or(GroupId(transfer.target)),
-            is_payee_moving: slot.is_some_and(|slot| directory.is_moving(slot)),
+            is_payee_moving: slot.is_some_and(|slot| directory.is_slot_moving(slot)),
             pair: (transfer.source_shard(local_shard), transfer.target),
             awaits_decision: transfer.stage() == CrossShardStage::Out,
         }
@@ -95,7 +95,8 @@ impl CrossShardStreams {
     /// Returns a request for each stream that has waiting transfers and no request in flight.
     pub(super) fn start_round(&mut self) -> Vec<StepRequest> {
         let idle = self.waiting.iter_mut().filter(|(key, _)| !self.in_flight.contains_key(*key));
-        let requests: Vec<StepRequest> = idle.map(|(key, queue)| (*key, take_request(queue))).collect();
+        let requests: Vec<StepRequest> =
+            idle.map(|(key, queue)| (*key, take_transfers_for_request(queue))).collect();
         self.waiting.retain(|_, queue| !queue.is_empty());
         let transfers: usize = requests.iter().map(|(_, transfers)| transfers.len()).sum();
         let delay_ms = requests.len() as u64 * PAUSE_PER_REQUEST_MS + (transfers / TRANSFERS_PER_MS) as u64;
@@ -127,7 +128,7 @@ impl CrossShardStreams {
 }
 
 /// Removes the transfers of one request from a queue. They are not copied if they all fit.
-fn take_request(queue: &mut VecDeque<CrossShardTransfer>) -> Vec<CrossShardTransfer> {
+fn take_transfers_for_request(queue: &mut VecDeque<CrossShardTransfer>) -> Vec<CrossShardTransfer> {
     if queue.len() <= TRANSFERS_PER_STEP_MAX {
         std::mem::take(queue).into()
     } else {
@@ -150,7 +151,7 @@ mod tests {
     }
 
     /// Counts the requests for one second of load: each millisecond, 10 transfers to the next shards in turn.
-    fn count_requests(shards: u32) -> usize {
+    fn simulate_request_count(shards: u32) -> usize {
         let (mut streams, mut targets) = (CrossShardStreams::default(), (2..=shards).cycle());
         let (mut requests, mut paused_until) = (0, Duration::ZERO);
         for now_ms in 0..1_000 {
@@ -170,9 +171,9 @@ mod tests {
 
     #[test]
     fn request_rate_does_not_grow_with_the_number_of_shards() {
-        let baseline = count_requests(3);
+        let baseline = simulate_request_count(3);
         for shards in [4, 6, 8, 12, 24, 48] {
-            let requests = count_requests(shards);
+            let requests = simulate_request_count(shards);
             assert!(requests * 4 <= baseline * 5, "{shards} shards: {requests} requests; 3: {baseline}");
         }
     }

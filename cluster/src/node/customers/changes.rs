@@ -4,14 +4,14 @@
 //! condition that the record has not changed since. Concurrent changes of different fields are therefore both
 //! kept, and a change that races with an erasure cannot bring back the other fields.
 
-use super::key_ring::{StoredKey, entry_id};
+use super::key_ring::{StoredKey, entry_kind_and_number};
 use super::protocol;
 use crate::clock::ProposalClock as _;
 use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::peer_request::PeerRequest;
-use crate::shard::books::CustomerView;
+use crate::shard::books::CustomerRecordsView;
 use crate::shard::customer_records::{
     CustomerRecordId, CustomerRecords, RECORDS_COMMAND_KIND, RecordWrite, RecordsCommand, StoredRecord,
     VERSION_CONFLICT_RESPONSE,
@@ -69,7 +69,7 @@ impl CustomerWritePlan {
     }
 }
 
-pub(super) fn missing_name(customer: u64) -> ServeError {
+pub(super) fn missing_name_error(customer: u64) -> ServeError {
     ServeError::Rejected(format!("name: customer {customer} has no name"))
 }
 
@@ -84,7 +84,7 @@ impl NodeContext {
         let state = self.customers.leader_state(group);
         let changing = state.changing.lock().await;
         let view = self.leader_view(group).await?;
-        if !view.records.has_applied(id) {
+        if !view.records.has_applied_command(id) {
             let mut plan = match request {
                 CustomerRequest::Change(changes) => {
                     let changes = changes.iter().map(|(customer, fields)| {
@@ -118,15 +118,21 @@ impl NodeContext {
         let version = records
             .get(CustomerRecordId::for_customer_details(*customer))
             .map_or(0, |record| record.erased_version);
-        Ok(Some(CustomerReply::Done { missing: self.destroy_keys(group, *customer, version).await }))
+        Ok(Some(CustomerReply::Done {
+            missing: self.destroy_keys_on_replicas(group, *customer, version).await,
+        }))
     }
 
     /// Returns the current time as a version, in the scale of the local files and their backups.
-    fn version_now(&self) -> u64 {
+    fn version_from_clock(&self) -> u64 {
         (self.router.clocks().now() / 1_000) << 8
     }
 
-    fn plan_erasure(&self, view: &CustomerView, customer: u64) -> Result<CustomerWritePlan, ServeError> {
+    fn plan_erasure(
+        &self,
+        view: &CustomerRecordsView,
+        customer: u64,
+    ) -> Result<CustomerWritePlan, ServeError> {
         let id = CustomerRecordId::for_customer_details(customer);
         if !view.serves_slot(id.slot()) {
             return Err(ServeError::Busy);
@@ -137,7 +143,7 @@ impl NodeContext {
             )));
         }
         let mut plan = CustomerWritePlan::default();
-        plan.erase_customer(&view.records, customer, self.version_now());
+        plan.erase_customer(&view.records, customer, self.version_from_clock());
         Ok(plan)
     }
 
@@ -145,7 +151,7 @@ impl NodeContext {
     async fn plan_changes(
         &self,
         group: GroupId,
-        view: &CustomerView,
+        view: &CustomerRecordsView,
         changes: Vec<(CustomerRecordId, CustomerDetails)>,
     ) -> Result<CustomerWritePlan, ServeError> {
         let (records, ids): (_, Vec<CustomerRecordId>) =
@@ -171,18 +177,18 @@ impl NodeContext {
             let mut details = current.clone().unwrap_or_default();
             details.apply(&fields);
             if details.get(DetailField::Name).is_empty() {
-                return Err(missing_name(id.customer));
+                return Err(missing_name_error(id.customer));
             }
             if current.as_ref() != Some(&details) {
                 // A payment text must be later than any erasure of its payer, or its key would be destroyed.
                 let latest = records
                     .record_version(id)
                     .max(records.record_version(CustomerRecordId::for_customer_details(id.customer)));
-                let version = self.version_now().max(latest.saturating_add(1));
+                let version = self.version_from_clock().max(latest.saturating_add(1));
                 plan.replace_record(
                     records,
                     id,
-                    &SealedEntry::seal(entry_id(id), version, key, &details).map_err(failed)?,
+                    &SealedEntry::seal(entry_kind_and_number(id), version, key, &details).map_err(failed)?,
                 );
             }
         }

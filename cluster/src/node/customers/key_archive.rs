@@ -26,7 +26,7 @@ use std::sync::Arc;
 
 /// The number of files per shard.
 pub(super) const KEY_FILES_PER_SHARD: u16 = 64;
-const SOURCE_FILE: &str = "source";
+const ARCHIVE_SOURCE_FILE_NAME: &str = "source";
 
 /// Returns the number of the file that has a slot's keys.
 pub(super) fn key_file_number(slot: Slot) -> u16 {
@@ -43,11 +43,11 @@ pub(crate) struct ArchiveSource {
 
 impl ArchiveSource {
     fn read(keys_dir: &Path) -> Option<Self> {
-        serde_json::from_slice(&fs::read(keys_dir.join(SOURCE_FILE)).ok()?).ok()
+        serde_json::from_slice(&fs::read(keys_dir.join(ARCHIVE_SOURCE_FILE_NAME)).ok()?).ok()
     }
 
     /// Records the source in a node's data directory.
-    pub(crate) fn write_to_node(&self, data: &Path) -> io::Result<()> {
+    pub(crate) fn write_to_data_directory(&self, data: &Path) -> io::Result<()> {
         self.write(&data.join(CUSTOMER_KEYS_DIR))
     }
 
@@ -56,14 +56,14 @@ impl ArchiveSource {
             return Ok(());
         }
         DirBuilder::new().recursive(true).mode(0o700).create(keys_dir)?;
-        let mut file = File::create(keys_dir.join(SOURCE_FILE))?;
+        let mut file = File::create(keys_dir.join(ARCHIVE_SOURCE_FILE_NAME))?;
         file.write_all(&serde_json::to_vec(self)?)?;
         file.sync_all()?;
         File::open(keys_dir)?.sync_all()
     }
 }
 
-fn decode_rows(bytes: &[u8]) -> impl Iterator<Item = StoredKey> {
+fn decode_key_rows(bytes: &[u8]) -> impl Iterator<Item = StoredKey> {
     bytes.chunks(KEY_ROW_BYTES).filter_map(StoredKey::decode)
 }
 
@@ -79,7 +79,7 @@ pub(super) fn read_from_source(keys_dir: &Path, wanted: &BTreeSet<KeyRef>) -> Ve
         for file in &files {
             let bytes = log_archive::read_file(&*disk, &root.join(&shard).join(file.to_string()));
             let bytes = bytes.ok().flatten().unwrap_or_default();
-            found.extend(decode_rows(&bytes).filter(|key| wanted.contains(&key.key_ref())));
+            found.extend(decode_key_rows(&bytes).filter(|key| wanted.contains(&key.key_ref())));
         }
     }
     found
@@ -104,7 +104,7 @@ impl ArchivedKeys {
     }
 
     /// Removes the temporary files of interrupted writes, which may contain keys.
-    pub(super) fn remove_drafts(&self) -> io::Result<()> {
+    pub(super) fn remove_temporary_files(&self) -> io::Result<()> {
         for name in self.disk.list(&self.dir)? {
             if name.starts_with("draft") {
                 self.disk.remove(&self.dir.join(name))?;
@@ -135,7 +135,7 @@ impl ArchivedKeys {
         let before =
             log_archive::read_file(&*self.disk, &path).map_err(io::Error::other)?.unwrap_or_default();
         let merged: BTreeMap<KeyRef, StoredKey> =
-            decode_rows(&before).chain(keys).filter(is_needed).map(|key| (key.key_ref(), key)).collect();
+            decode_key_rows(&before).chain(keys).filter(is_needed).map(|key| (key.key_ref(), key)).collect();
         let after: Vec<u8> = merged.values().flat_map(StoredKey::encode).collect();
         if after == before {
             return Ok(());

@@ -48,7 +48,7 @@ impl NodeContext {
         })
     }
 
-    async fn request_keys<T: DeserializeOwned>(
+    async fn send_key_request<T: DeserializeOwned>(
         &self,
         node: u64,
         request: KeyRequest,
@@ -78,13 +78,13 @@ impl NodeContext {
     async fn count_missing_keys(&self, group: GroupId) -> Result<usize, ServeError> {
         let records = self.replica_view(group).await?.records;
         let counting = self.customers.run_with_key_ring(move |ring| {
-            Ok(records.slots().map(|slot| ring.missing_keys(&records, slot).len()).sum())
+            Ok(records.occupied_slots().map(|slot| ring.missing_keys(&records, slot).len()).sum())
         });
         counting.await
     }
 
     /// Returns the nodes that have a replica of a shard or are about to get one.
-    fn key_holders(&self, group: GroupId) -> BTreeSet<u64> {
+    fn nodes_needing_keys(&self, group: GroupId) -> BTreeSet<u64> {
         let directory = self.router.directory();
         let holders =
             directory.shard_entry(group).into_iter().flat_map(|shard| shard.holders.iter().copied());
@@ -115,11 +115,11 @@ impl NodeContext {
         let voters = self.shard_voters(group);
         for chunk in keys.chunks(KEYS_PER_MESSAGE_MAX) {
             let mut sends = FuturesUnordered::new();
-            for node in self.key_holders(group) {
+            for node in self.nodes_needing_keys(group) {
                 let (context, request) = (self.clone(), KeyRequest::Store(chunk.to_vec()));
-                sends.push(tokio::spawn(
-                    async move { (node, context.request_keys::<()>(node, request).await) },
-                ));
+                sends.push(tokio::spawn(async move {
+                    (node, context.send_key_request::<()>(node, request).await)
+                }));
             }
             let (mut stored, mut last_error) = (0, String::new());
             while stored * 2 <= voters.len() {
@@ -139,11 +139,17 @@ impl NodeContext {
 
     /// Has all replicas destroy an erased customer's keys now. Returns those that will do so only when they
     /// apply the erasure, each with the reason.
-    pub(super) async fn destroy_keys(&self, group: GroupId, customer: u64, version: u64) -> Vec<String> {
+    pub(super) async fn destroy_keys_on_replicas(
+        &self,
+        group: GroupId,
+        customer: u64,
+        version: u64,
+    ) -> Vec<String> {
         let mut requests = Vec::new();
-        for node in self.key_holders(group) {
+        for node in self.nodes_needing_keys(group) {
             requests.push(async move {
-                let result = self.request_keys::<()>(node, KeyRequest::Destroy { customer, version }).await;
+                let result =
+                    self.send_key_request::<()>(node, KeyRequest::Destroy { customer, version }).await;
                 result.err().map(|error| format!("{}: {error}", NodeId(node)))
             });
         }
@@ -159,7 +165,7 @@ impl NodeContext {
         wanted: Vec<KeyRef>,
     ) -> Result<Vec<StoredKey>, ServeError> {
         let mut wanted: BTreeSet<KeyRef> = wanted.into_iter().collect();
-        let (holders, voters) = (self.key_holders(group), self.shard_voters(group));
+        let (holders, voters) = (self.nodes_needing_keys(group), self.shard_voters(group));
         let (mut found, mut responded) = (Vec::new(), BTreeSet::from([self.node.0]));
         let others: BTreeSet<u64> =
             self.router.directory().nodes.keys().copied().filter(|node| !holders.contains(node)).collect();
@@ -167,7 +173,7 @@ impl NodeContext {
             let mut requests = FuturesUnordered::new();
             for node in nodes {
                 if node != self.node.0 && !wanted.is_empty() {
-                    requests.push(self.fetch_from(node, wanted.iter().copied().collect()));
+                    requests.push(self.fetch_keys_from_node(node, wanted.iter().copied().collect()));
                 }
             }
             while !wanted.is_empty()
@@ -192,10 +198,16 @@ impl NodeContext {
         Ok(found)
     }
 
-    async fn fetch_from(&self, node: u64, wanted: Vec<KeyRef>) -> Result<(u64, Vec<StoredKey>), ServeError> {
+    async fn fetch_keys_from_node(
+        &self,
+        node: u64,
+        wanted: Vec<KeyRef>,
+    ) -> Result<(u64, Vec<StoredKey>), ServeError> {
         let mut found = Vec::new();
         for chunk in wanted.chunks(KEYS_PER_MESSAGE_MAX) {
-            found.extend(self.request_keys::<Vec<StoredKey>>(node, KeyRequest::Fetch(chunk.to_vec())).await?);
+            found.extend(
+                self.send_key_request::<Vec<StoredKey>>(node, KeyRequest::Fetch(chunk.to_vec())).await?,
+            );
         }
         Ok((node, found))
     }
@@ -227,13 +239,14 @@ impl NodeContext {
     async fn check_new_voters_have_keys(&self, group: GroupId, voters: Vec<u64>) -> Result<(), ServeError> {
         let is_leader =
             self.router.proposer(group).is_some_and(|proposer| proposer.group().status().is_leader);
-        if !is_leader || self.replica_view(group).await?.records.is_unused() {
+        if !is_leader || self.replica_view(group).await?.records.has_no_applied_commands() {
             return Ok(());
         }
         let (current, missing_here) = (self.shard_voters(group), self.count_missing_keys(group).await?);
         for node in voters {
             if !current.contains(&node)
-                && self.request_keys::<usize>(node, KeyRequest::CountMissing(group.0)).await? > missing_here
+                && self.send_key_request::<usize>(node, KeyRequest::CountMissing(group.0)).await?
+                    > missing_here
             {
                 return Err(ServeError::Unavailable(format!("node {node} is still receiving customer keys")));
             }

@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 
 const KEY_RING_FILE_NAME: &str = "keys";
 pub(super) const KEY_ROW_BYTES: usize = 64;
-const PAYLOAD_BYTES: usize = 57;
+const KEY_ROW_PAYLOAD_BYTES: usize = 57;
 
 /// Names a key without revealing it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -45,7 +45,7 @@ pub(super) struct StoredKey {
 }
 
 /// Returns the kind and number to which a record's ciphertext is bound.
-pub(super) fn entry_id(id: CustomerRecordId) -> (EntryKind, u64) {
+pub(super) fn entry_kind_and_number(id: CustomerRecordId) -> (EntryKind, u64) {
     id.payment.map_or((EntryKind::Customer, id.customer), |payment| (EntryKind::Payment, payment))
 }
 
@@ -69,7 +69,12 @@ impl StoredKey {
 
     /// Combines the key with its record.
     pub(super) fn combine_with_record(&self, record: &StoredRecord) -> SealedEntry {
-        SealedEntry::from_parts(entry_id(self.record), record.version, self.key, record.content.to_vec())
+        SealedEntry::from_parts(
+            entry_kind_and_number(self.record),
+            record.version,
+            self.key,
+            record.content.to_vec(),
+        )
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
@@ -78,14 +83,14 @@ impl StoredKey {
         row.extend_from_slice(&self.version.to_le_bytes());
         row.extend_from_slice(&self.key);
         let checksum = Sha256::digest(&row);
-        row.extend_from_slice(&checksum[..KEY_ROW_BYTES - PAYLOAD_BYTES]);
+        row.extend_from_slice(&checksum[..KEY_ROW_BYTES - KEY_ROW_PAYLOAD_BYTES]);
         row
     }
 
     /// Decodes a row. Returns `None` if it is free or corrupt.
     pub(super) fn decode(row: &[u8]) -> Option<Self> {
-        let (mut payload, checksum) = row.split_at_checked(PAYLOAD_BYTES)?;
-        if Sha256::digest(payload)[..KEY_ROW_BYTES - PAYLOAD_BYTES] != *checksum {
+        let (mut payload, checksum) = row.split_at_checked(KEY_ROW_PAYLOAD_BYTES)?;
+        if Sha256::digest(payload)[..KEY_ROW_BYTES - KEY_ROW_PAYLOAD_BYTES] != *checksum {
             return None;
         }
         let (record, version) = (CustomerRecordId::decode(&mut payload)?, payload.try_get_u64_le().ok()?);
@@ -101,7 +106,7 @@ pub(super) struct KeyRing {
     slots: BTreeMap<Slot, BTreeMap<KeyRef, (u64, StoredKey)>>,
     free_offsets: Vec<u64>,
     end: u64,
-    /// The slots that have gained keys since [`KeyRing::take_changed`].
+    /// The slots that have gained keys since [`KeyRing::take_changed_slots`].
     changed: BTreeSet<Slot>,
 }
 
@@ -194,7 +199,7 @@ impl KeyRing {
         Ok(incomplete)
     }
 
-    pub(super) fn take_changed(&mut self) -> BTreeSet<Slot> {
+    pub(super) fn take_changed_slots(&mut self) -> BTreeSet<Slot> {
         std::mem::take(&mut self.changed)
     }
 

@@ -54,13 +54,13 @@ impl KeySyncBacklog {
     async fn run_round(&mut self, context: &NodeContext, group: GroupId) -> Result<(), ServeError> {
         // A replica that has stopped is reported elsewhere.
         let Ok(records) = context.replica_view(group).await.map(|view| view.records) else { return Ok(()) };
-        if records.is_unused() {
+        if records.has_no_applied_commands() {
             return Ok(());
         }
         self.unchecked.extend(records.changed_slots(&self.seen));
         self.seen = records;
         self.unarchived.extend(self.unchecked.iter().map(|slot| key_file_number(*slot)));
-        self.check_keys(context).await?;
+        self.reconcile_keys_with_records(context).await?;
         let archived = self.update_archive(context, group).await;
         self.fetch_missing_keys(context, group).await?;
         context.maintain_name_index(group, &self.seen).await?;
@@ -68,7 +68,7 @@ impl KeySyncBacklog {
     }
 
     /// Destroys obsolete keys and notes the slots that lack keys.
-    async fn check_keys(&mut self, context: &NodeContext) -> Result<(), ServeError> {
+    async fn reconcile_keys_with_records(&mut self, context: &NodeContext) -> Result<(), ServeError> {
         if self.unchecked.is_empty() {
             return Ok(());
         }
@@ -136,7 +136,7 @@ impl KeySyncBacklog {
         let writing = run_blocking(move || {
             let archive = ArchivedKeys::open(disk, &cluster, group, node)?;
             if checks_all {
-                archive.remove_drafts()?;
+                archive.remove_temporary_files()?;
             }
             if is_first_check && fen_objects::archive_keys()?.is_some() {
                 archive.reencrypt_files()?;
@@ -160,7 +160,7 @@ pub(super) async fn run_key_sync(context: &Arc<NodeContext>) {
     let (mut replicas, mut handed_over_at) = (HashMap::new(), Instant::now());
     let mut last_error = String::new();
     loop {
-        let mut result = run_round(context, &mut replicas).await;
+        let mut result = run_key_sync_round(context, &mut replicas).await;
         if handed_over_at.elapsed() >= KEY_HANDOVER_CHECK_INTERVAL {
             result = result.and(hand_over_keys(context).await);
             handed_over_at = Instant::now();
@@ -175,7 +175,7 @@ pub(super) async fn run_key_sync(context: &Arc<NodeContext>) {
     }
 }
 
-async fn run_round(
+async fn run_key_sync_round(
     context: &NodeContext,
     replicas: &mut HashMap<GroupId, KeySyncBacklog>,
 ) -> Result<(), ServeError> {
@@ -189,7 +189,7 @@ async fn run_round(
         let keys_dir = context.customers.keys_dir.clone();
         run_blocking(move || source.write(&keys_dir)).await?;
     }
-    let changed = context.customers.run_with_key_ring(|ring| Ok(ring.take_changed())).await?;
+    let changed = context.customers.run_with_key_ring(|ring| Ok(ring.take_changed_slots())).await?;
     let groups: Vec<GroupId> =
         context.router.proposers().iter().map(|proposer| proposer.group().id()).collect();
     replicas.retain(|group, _| groups.contains(group));
@@ -211,20 +211,20 @@ async fn run_round(
 /// Passes the keys of shards that this node does not hold to their replicas, then destroys them here.
 async fn hand_over_keys(context: &Arc<NodeContext>) -> Result<(), ServeError> {
     let slots: Vec<Slot> = context.customers.run_with_key_ring(|ring| Ok(ring.slots().collect())).await?;
-    if foreign_slots(context, &slots).is_empty() {
+    if unhosted_slots_by_shard(context, &slots).is_empty() {
         return Ok(());
     }
     // This node may hold more shards than a stale directory shows.
-    context.router.latest_directory(Instant::now() + KEY_SYNC_INTERVAL_MAX).await?;
+    context.router.read_latest_directory(Instant::now() + KEY_SYNC_INTERVAL_MAX).await?;
     let mut result = Ok(());
-    for (group, slots) in foreign_slots(context, &slots) {
+    for (group, slots) in unhosted_slots_by_shard(context, &slots) {
         result = result.and(hand_over_slots(context, group, slots).await);
     }
     result
 }
 
 /// Returns those of the slots whose shards this node does not hold, by shard. There are none during a split.
-fn foreign_slots(context: &NodeContext, slots: &[Slot]) -> BTreeMap<u32, Vec<Slot>> {
+fn unhosted_slots_by_shard(context: &NodeContext, slots: &[Slot]) -> BTreeMap<u32, Vec<Slot>> {
     let (directory, mut foreign) = (context.router.directory(), BTreeMap::<u32, Vec<Slot>>::new());
     for slot in slots.iter().filter(|_| directory.shard_split.is_none()) {
         let shard = directory.shard_of_slot(*slot).and_then(|group| directory.shard_entry(group));

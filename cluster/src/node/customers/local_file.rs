@@ -138,7 +138,7 @@ impl LocalCustomerFile {
     }
 
     /// Reads the file again, because `fen customer restore` may have written it, and returns its digests.
-    fn reload(&self) -> io::Result<Vec<u64>> {
+    fn reload_bucket_digests(&self) -> io::Result<Vec<u64>> {
         let mut store = self.store.write().unwrap_or_else(PoisonError::into_inner);
         *store = CustomerStore::new(&self.dir, self.node);
         store.bucket_digests()
@@ -152,14 +152,14 @@ impl LocalCustomerFile {
         }
         *store = CustomerStore::new(&self.dir, self.node);
         for dir in [self.dir.join("payments"), self.dir.clone()] {
-            destroy_keys(&dir)?;
+            destroy_key_file(&dir)?;
         }
         fs::remove_dir_all(&self.dir)
     }
 }
 
 /// Overwrites a key file. It is renamed first, so that a crash cannot leave a file that fails to load.
-fn destroy_keys(dir: &Path) -> io::Result<()> {
+fn destroy_key_file(dir: &Path) -> io::Result<()> {
     let (keys, discarded) = (dir.join("keys"), dir.join("keys.discarded"));
     if keys.exists() {
         fs::rename(keys, &discarded)?;
@@ -186,7 +186,7 @@ impl NodeContext {
     /// Reads this node's customer file again, and returns its digests.
     pub(super) async fn reload_local_file(&self) -> Result<Vec<u64>, ServeError> {
         let file = self.customers.local_file.clone();
-        run_blocking(move || file.reload()).await
+        run_blocking(move || file.reload_bucket_digests()).await
     }
 
     /// Destroys this node's customer file, unless it no longer has these digests.

@@ -81,7 +81,7 @@ fn plan_import(
 }
 
 /// Reads one step of a local file, and divides its entries into chunks for each shard.
-fn read_step(
+fn read_import_chunks(
     store: &CustomerStore,
     directory: &Directory,
     first_bucket: usize,
@@ -132,14 +132,15 @@ impl NodeContext {
         self.merge_local_files().await;
         let directory = if self.customers.local_file.exists() {
             // A stale slot map would omit the customers of a new shard.
-            self.router.latest_directory(Instant::now() + IMPORT_TIMEOUT).await?
+            self.router.read_latest_directory(Instant::now() + IMPORT_TIMEOUT).await?
         } else {
             self.router.directory()
         };
         for first_bucket in (0..TOTAL_BUCKET_COUNT).step_by(BUCKETS_PER_STEP) {
             let directory = directory.clone();
-            let mut chunks =
-                self.with_local_file(move |store| read_step(store, &directory, first_bucket)).await?;
+            let mut chunks = self
+                .with_local_file(move |store| read_import_chunks(store, &directory, first_bucket))
+                .await?;
             for chunk in chunks.remove(&group.0).unwrap_or_default() {
                 self.import_entries(group, &chunk).await?;
             }
@@ -168,7 +169,7 @@ impl NodeContext {
     }
 
     /// Serves a query from the local file, for the customers of a shard that has not been migrated.
-    pub(super) async fn query_unmigrated(
+    pub(super) async fn query_unmigrated_shard(
         &self,
         group: GroupId,
         request: CustomerRequest,
@@ -210,7 +211,9 @@ impl NodeContext {
         let digests = self.reload_local_file().await?;
         for first_bucket in (0..TOTAL_BUCKET_COUNT).step_by(BUCKETS_PER_STEP) {
             let directory = directory.clone();
-            let step = self.with_local_file(move |store| read_step(store, &directory, first_bucket)).await?;
+            let step = self
+                .with_local_file(move |store| read_import_chunks(store, &directory, first_bucket))
+                .await?;
             for (group, chunks) in step {
                 for chunk in chunks {
                     self.send_import(group, &chunk).await?;

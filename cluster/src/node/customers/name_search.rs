@@ -34,8 +34,8 @@ pub(super) struct CustomerNameIndex {
 }
 
 impl CustomerNameIndex {
-    fn note_changes(&mut self, records: &CustomerRecords, slot: Slot) {
-        let changed = records.changed_records(&self.records, slot).into_iter();
+    fn queue_changed_customers(&mut self, records: &CustomerRecords, slot: Slot) {
+        let changed = records.changed_record_ids(&self.records, slot).into_iter();
         self.pending.extend(changed.filter(|id| id.payment.is_none()).map(|id| id.customer));
     }
 
@@ -46,7 +46,7 @@ impl CustomerNameIndex {
         records: &CustomerRecords,
     ) -> Result<(), ServeError> {
         for slot in records.changed_slots(&self.records) {
-            self.note_changes(records, slot);
+            self.queue_changed_customers(records, slot);
             tokio::task::yield_now().await;
         }
         self.records = records.clone();
@@ -109,7 +109,7 @@ impl NodeContext {
             return index.refresh(self, group, records).await;
         }
         let dropped = std::mem::take(&mut *index);
-        if !dropped.records.is_unused() {
+        if !dropped.records.has_no_applied_commands() {
             tokio::task::spawn_blocking(move || drop(dropped));
         }
         Ok(())

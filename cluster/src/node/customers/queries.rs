@@ -4,7 +4,7 @@ use super::protocol::{self, CustomerLeaderRequest, MESSAGE_RECORDS_BYTES};
 use super::run_blocking;
 use crate::error::ServeError;
 use crate::node::NodeContext;
-use crate::shard::books::CustomerView;
+use crate::shard::books::CustomerRecordsView;
 use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, all_slots, slot_of_customer};
 use bytes::Bytes;
 use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField, EntryPage, SealedEntry};
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Returns whether a shard serves what a query's sender expects. If not, a split is ending and the sender retries.
-fn serves_query(view: &CustomerView, request: &CustomerRequest, expected_slots: u32) -> bool {
+fn serves_query(view: &CustomerRecordsView, request: &CustomerRequest, expected_slots: u32) -> bool {
     if let CustomerRequest::Names(customers) = request {
         return customers.iter().all(|customer| view.serves_slot(slot_of_customer(*customer)));
     }
@@ -59,7 +59,7 @@ impl NodeContext {
     ) -> Result<CustomerReply, ServeError> {
         let mut view = self.leader_view(group).await?;
         if !view.records.is_migrated() {
-            let reply = self.query_unmigrated(group, request.clone()).await?;
+            let reply = self.query_unmigrated_shard(group, request.clone()).await?;
             // The local file is removed after the migration, so the reply counts only if that has not happened.
             view = self.leader_view(group).await?;
             if !view.records.is_migrated() && serves_query(&view, &request, expected_slots) {

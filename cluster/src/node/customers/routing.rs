@@ -4,7 +4,7 @@
 //! A search and a lookup of payment texts go to all shards and succeed without those that are unavailable. Every
 //! other request goes only to its customers' shards. A change of customers on several shards is not atomic.
 
-use super::changes::missing_name;
+use super::changes::missing_name_error;
 use super::protocol::{self, CustomerLeaderRequest, MESSAGE_RECORDS_BYTES};
 use super::replicates_customer_records;
 use crate::clock::ProposalClock as _;
@@ -35,7 +35,7 @@ const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Export cursors from this value on count slots; lower ones count the buckets of a local file.
 const FIRST_SLOT_EXPORT_CURSOR: usize = 1 << 16;
 
-type FieldChanges = Vec<(u64, CustomerDetails)>;
+type CustomerDetailChanges = Vec<(u64, CustomerDetails)>;
 
 fn require_shard_of_slot(directory: &Directory, slot: Slot) -> Result<GroupId, ServeError> {
     directory
@@ -57,7 +57,7 @@ fn is_busy<T>(result: &Result<T, ServeError>) -> bool {
 }
 
 /// Returns how many of the first changes go into one message: at least one, if there is any.
-fn chunk_length(changes: &[(u64, CustomerDetails)]) -> usize {
+fn change_count_for_message(changes: &[(u64, CustomerDetails)]) -> usize {
     let mut bytes = 0;
     let has_room = |change: &&(u64, CustomerDetails)| {
         let is_full = bytes >= MESSAGE_RECORDS_BYTES;
@@ -88,7 +88,7 @@ impl NodeContext {
         if replicates_customer_records(&self.router.directory()) {
             return Ok(true);
         }
-        Ok(replicates_customer_records(&*self.router.latest_directory(deadline).await?))
+        Ok(replicates_customer_records(&*self.router.read_latest_directory(deadline).await?))
     }
 
     /// Executes a query or a change.
@@ -137,7 +137,7 @@ impl NodeContext {
         }
         match request {
             CustomerRequest::Read(customer) => {
-                self.query_customers_on(
+                self.query_customers_on_shard(
                     &directory,
                     require_shard_of_slot(&directory, slot_of_customer(customer))?,
                     request,
@@ -154,7 +154,9 @@ impl NodeContext {
             CustomerRequest::Names(customers) => {
                 self.read_names(&directory, &customers, deadline).await.map(CustomerReply::Names)
             }
-            CustomerRequest::Purposes(payments) => self.read_purposes(&directory, payments, deadline).await,
+            CustomerRequest::Purposes(payments) => {
+                self.read_payment_texts(&directory, payments, deadline).await
+            }
             CustomerRequest::Find { text, limit } => {
                 // This reply cannot say that it is incomplete.
                 let results = self.search_shards(&directory, (&text, limit), deadline).await?;
@@ -178,7 +180,7 @@ impl NodeContext {
         }
     }
 
-    async fn query_customers_on(
+    async fn query_customers_on_shard(
         &self,
         directory: &Directory,
         group: GroupId,
@@ -215,7 +217,7 @@ impl NodeContext {
             // Pages and documents omit names that are unavailable, and should not wait for them.
             let is_down = self.is_known_down(directory, GroupId(*shard));
             let deadline = if is_down { deadline.min(Instant::now() + RETRY_DELAY) } else { deadline };
-            requests.push(self.query_customers_on(
+            requests.push(self.query_customers_on_shard(
                 directory,
                 GroupId(*shard),
                 CustomerRequest::Names(part.clone()),
@@ -241,7 +243,7 @@ impl NodeContext {
         for shard in &directory.shards {
             let group = GroupId(shard.group);
             pending.push(async move {
-                (group, self.query_customers_on(directory, group, request.clone(), deadline).await)
+                (group, self.query_customers_on_shard(directory, group, request.clone(), deadline).await)
             });
         }
         let mut missing: Vec<u32> = directory.shards.iter().map(|shard| shard.group).collect();
@@ -259,7 +261,7 @@ impl NodeContext {
                     replies.insert(group.0, reply);
                     cutoff = cutoff.or_else(|| Some(Instant::now() + STRAGGLER_TIMEOUT));
                 }
-                Some((_, Err(error))) if error.is_unavailable() => last_error = Some(error),
+                Some((_, Err(error))) if error.is_outcome_unknown() => last_error = Some(error),
                 Some((_, Err(error))) => return Err(error),
                 None => break,
             }
@@ -271,7 +273,7 @@ impl NodeContext {
     }
 
     /// Looks up payment texts. A payment's id does not identify its payer's shard.
-    async fn read_purposes(
+    async fn read_payment_texts(
         &self,
         directory: &Directory,
         payments: Vec<u64>,
@@ -330,11 +332,11 @@ impl NodeContext {
     }
 
     /// Validates changes as a whole, and merges those of the same customer.
-    async fn check_changes(
+    async fn validate_and_merge_changes(
         &self,
-        changes: FieldChanges,
+        changes: CustomerDetailChanges,
         deadline: Instant,
-    ) -> Result<FieldChanges, ServeError> {
+    ) -> Result<CustomerDetailChanges, ServeError> {
         let mut merged: BTreeMap<u64, CustomerDetails> = BTreeMap::new();
         for (customer, fields) in &changes {
             check_fields(fields)?;
@@ -345,14 +347,14 @@ impl NodeContext {
             let mut named = CustomerDetails::default().with(DetailField::Name, "-");
             named.apply(fields);
             if *customer == 0 || named.get(DetailField::Name).is_empty() {
-                return Err(missing_name(*customer));
+                return Err(missing_name_error(*customer));
             }
             need_name.extend(fields.get(DetailField::Name).is_empty().then_some(*customer));
         }
         if merged.len() > 1 && !need_name.is_empty() {
             let names = self.read_names(&self.router.directory(), &need_name, deadline).await?;
             if let Some((customer, _)) = need_name.iter().zip(names).find(|(_, name)| name.is_none()) {
-                return Err(missing_name(*customer));
+                return Err(missing_name_error(*customer));
             }
         }
         Ok(merged.into_iter().collect())
@@ -361,12 +363,13 @@ impl NodeContext {
     async fn change_customers(
         &self,
         id: u128,
-        changes: FieldChanges,
+        changes: CustomerDetailChanges,
         deadline: Instant,
     ) -> Result<CustomerReply, ServeError> {
-        let mut pending = self.check_changes(changes, deadline).await?;
+        let mut pending = self.validate_and_merge_changes(changes, deadline).await?;
         while !pending.is_empty() {
-            let (directory, mut by_shard) = (self.router.directory(), BTreeMap::<u32, FieldChanges>::new());
+            let (directory, mut by_shard) =
+                (self.router.directory(), BTreeMap::<u32, CustomerDetailChanges>::new());
             for change in std::mem::take(&mut pending) {
                 by_shard
                     .entry(require_shard_of_slot(&directory, slot_of_customer(change.0))?.0)
@@ -375,7 +378,7 @@ impl NodeContext {
             }
             let mut requests = Vec::new();
             for (shard, part) in by_shard {
-                requests.push(self.change_on_shard(GroupId(shard), id, part, deadline));
+                requests.push(self.send_changes_to_shard(GroupId(shard), id, part, deadline));
             }
             for remaining in join_all(requests).await {
                 pending.extend(remaining?);
@@ -390,14 +393,14 @@ impl NodeContext {
     }
 
     /// Sends changes to a shard, and returns those that must be routed again.
-    async fn change_on_shard(
+    async fn send_changes_to_shard(
         &self,
         group: GroupId,
         id: u128,
-        mut changes: FieldChanges,
+        mut changes: CustomerDetailChanges,
         deadline: Instant,
-    ) -> Result<FieldChanges, ServeError> {
-        let mut count = chunk_length(&changes);
+    ) -> Result<CustomerDetailChanges, ServeError> {
+        let mut count = change_count_for_message(&changes);
         while let Some((first, _)) = changes.first() {
             // The same customers get the same idempotency key in every attempt.
             let id = id ^ (u128::from(*first) << 64) ^ count as u128;
@@ -412,7 +415,7 @@ impl NodeContext {
             }
             if result?.is_some() {
                 changes.drain(..count);
-                count = chunk_length(&changes);
+                count = change_count_for_message(&changes);
             } else {
                 // A small change rewrites the whole record, whose size only the leader knows.
                 count = count.div_ceil(2);

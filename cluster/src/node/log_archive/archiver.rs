@@ -8,11 +8,11 @@
 //! restart and election. Failures are recorded, counted and retried in the next round. Logs are retained in
 //! the meantime, up to their limit.
 
-use super::boundaries::{EntryInfo, next_file_entry_count};
+use super::boundaries::{EntryBoundaryInfo, next_file_entry_count};
 use super::chain::entry_digest;
 use super::continuity::{self, ArchiveContinuity, ArchiveEnd};
 use super::interval;
-use super::merging::merge_completed;
+use super::merging::merge_completed_block_or_bucket;
 use super::{ArchivePosition, LogArchiveCatalogue, group_dir, range_file_path, to_archive_entry};
 use crate::clock::ProposalClock;
 use crate::config::ArchiveConfig;
@@ -56,7 +56,7 @@ type ProbeError = Arc<fen_objects::ProbeError>;
 
 #[derive(Debug, Error)]
 #[error("entries {first} to {last} are no longer in the log")]
-struct MissingEntries {
+struct MissingEntriesError {
     first: u64,
     last: u64,
 }
@@ -78,7 +78,7 @@ enum ArchiverError {
     )]
     Diverged { entry: u64 },
     #[error("{0} of this node")]
-    Gap(MissingEntries),
+    Gap(MissingEntriesError),
 }
 
 /// The status of one group's archive as seen by this node.
@@ -129,7 +129,7 @@ struct GroupArchiveState {
 }
 
 /// Pairs an index with the time at which it was first seen.
-fn first_seen(position: u64, previous: Option<(u64, Instant)>) -> (u64, Instant) {
+fn with_first_seen_time(position: u64, previous: Option<(u64, Instant)>) -> (u64, Instant) {
     previous.filter(|(index, _)| *index == position).unwrap_or_else(|| (position, Instant::now()))
 }
 
@@ -176,9 +176,9 @@ impl LogArchiver {
             if !self.router.uses_log_time() {
                 // Logs without log time cannot be used for point-in-time recovery, so retain nothing for the
                 // archive.
-                directory.iter().for_each(release_log);
+                directory.iter().for_each(mark_applied_entries_archived);
                 for proposer in &proposers {
-                    release_log(proposer.group());
+                    mark_applied_entries_archived(proposer.group());
                 }
                 continue;
             }
@@ -202,7 +202,7 @@ impl LogArchiver {
         if self.is_low_on_space() {
             // Payments take priority over the archive: let the next purge remove whatever the group itself
             // does not need.
-            release_log(group);
+            mark_applied_entries_archived(group);
         }
         let mut result = self.run_round(&mut state, group).await;
         if result.is_ok() && group.id() == GroupId::DIRECTORY {
@@ -404,11 +404,11 @@ impl LogArchiver {
             let chunk = group.read_committed_entries(next).await?;
             let Some(last) = chunk.last() else { break };
             next = last.position.index + 1;
-            state.last_entry = Some(first_seen(last.position.index, state.last_entry));
+            state.last_entry = Some(with_first_seen_time(last.position.index, state.last_entry));
             pending.extend(chunk);
             Self::track_unarchived(state, id, &pending);
             while let Some(count) =
-                next_file_entry_count(pending.iter().map(|entry| entry_info(id, entry)), self.window)
+                next_file_entry_count(pending.iter().map(|entry| entry_boundary_info(id, entry)), self.window)
             {
                 let file: Vec<CommittedEntry> = pending.drain(..count).collect();
                 let last = file.last().map(entry_digest);
@@ -420,7 +420,7 @@ impl LogArchiver {
                 Self::track_unarchived(state, id, &pending);
             }
         }
-        let idle = pending.iter().take_while(|entry| entry_info(id, entry).is_idle);
+        let idle = pending.iter().take_while(|entry| entry_boundary_info(id, entry).is_idle);
         state.position.time =
             idle.map(|entry| to_archive_entry(id, entry).time).fold(state.position.time, u64::max);
         if state.position != before {
@@ -433,8 +433,9 @@ impl LogArchiver {
     }
 
     fn track_unarchived(state: &mut GroupArchiveState, group: GroupId, pending: &[CommittedEntry]) {
-        let first = pending.iter().find(|entry| !entry_info(group, entry).is_idle);
-        state.first_unarchived = first.map(|entry| first_seen(entry.position.index, state.first_unarchived));
+        let first = pending.iter().find(|entry| !entry_boundary_info(group, entry).is_idle);
+        state.first_unarchived =
+            first.map(|entry| with_first_seen_time(entry.position.index, state.first_unarchived));
     }
 
     /// Finds the first entry of the next file. Entries missing from this node's log may still be on another
@@ -450,7 +451,7 @@ impl LogArchiver {
             return Ok(());
         }
         if state.has_files {
-            let missing = MissingEntries { first: state.position.next, last: first_index - 1 };
+            let missing = MissingEntriesError { first: state.position.next, last: first_index - 1 };
             let since = state.gap_since.get_or_insert_with(Instant::now);
             if since.elapsed() < self.duration_of_windows(GAP_TIMEOUT_WINDOWS) {
                 return Err(ArchiverError::Gap(missing));
@@ -485,7 +486,7 @@ impl LogArchiver {
                 .map_err(|source| ArchiveError::Io { file: bucket.display().to_string(), source })?;
             files::write_file_atomically(&*disk, &path, &bytes, writer)?;
             // A failed merge is harmless: the entries are archived either way.
-            if let Err(error) = merge_completed(&*disk, owner, &range, writer) {
+            if let Err(error) = merge_completed_block_or_bucket(&*disk, owner, &range, writer) {
                 tracing::warn!(group = group.0, fault = %error, "cannot merge log archive files");
             }
             if is_new_bucket {
@@ -520,19 +521,19 @@ impl LogArchiver {
     }
 }
 
-fn release_log<M: StateMachine>(group: &ReplicationGroup<M>) {
+fn mark_applied_entries_archived<M: StateMachine>(group: &ReplicationGroup<M>) {
     if let Some(applied) = group.status().applied {
         group.mark_archived(applied.index);
     }
 }
 
 /// Returns the properties of an entry that determine file boundaries.
-fn entry_info(group: GroupId, entry: &CommittedEntry) -> EntryInfo {
+fn entry_boundary_info(group: GroupId, entry: &CommittedEntry) -> EntryBoundaryInfo {
     let is_idle = entry.entry_batch().is_none_or(|entry_batch| match group {
         GroupId::DIRECTORY => entry_batch.body.first() == Some(&IDLE_ENTRY_TAG),
-        _shard => entry_batch::is_idle(&entry_batch.body),
+        _shard => entry_batch::only_advances_time(&entry_batch.body),
     });
-    EntryInfo {
+    EntryBoundaryInfo {
         index: entry.position.index,
         timestamp: entry.timestamp,
         bytes: entry.body.len() as u64,

@@ -18,7 +18,7 @@ pub(super) const ENTRIES_PER_ARCHIVE_BLOCK: u64 = 4_096;
 
 /// The properties of an entry that determine file boundaries.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct EntryInfo {
+pub(super) struct EntryBoundaryInfo {
     /// The entry's log index.
     pub(super) index: u64,
     /// The leader's clock when the entry was proposed, or 0 if the clock was not read.
@@ -32,7 +32,7 @@ pub(super) struct EntryInfo {
 /// Given the entries after the last file, returns how many form the next file, or `None` if that is not
 /// complete yet. `window` is in the unit of the entries' timestamps.
 pub(super) fn next_file_entry_count(
-    entries: impl IntoIterator<Item = EntryInfo>,
+    entries: impl IntoIterator<Item = EntryBoundaryInfo>,
     window: u64,
 ) -> Option<usize> {
     let (mut bytes, mut active_window) = (0, None);
@@ -61,8 +61,8 @@ mod tests {
     use super::*;
 
     /// Builds entries from index `first` on, given their timestamps and idle flags.
-    fn sample_log_entries(first: u64, timestamps: &[(u64, bool)]) -> Vec<EntryInfo> {
-        let info = |(index, (timestamp, is_idle)): (u64, &(u64, bool))| EntryInfo {
+    fn sample_log_entries(first: u64, timestamps: &[(u64, bool)]) -> Vec<EntryBoundaryInfo> {
+        let info = |(index, (timestamp, is_idle)): (u64, &(u64, bool))| EntryBoundaryInfo {
             index,
             timestamp: *timestamp,
             bytes: 1_000,
@@ -72,7 +72,7 @@ mod tests {
     }
 
     /// Returns the first index of every complete file.
-    fn complete_file_start_indexes(log: &[EntryInfo]) -> Vec<u64> {
+    fn complete_file_start_indexes(log: &[EntryBoundaryInfo]) -> Vec<u64> {
         let (mut firsts, mut rest) = (Vec::new(), log);
         while let Some(count) = next_file_entry_count(rest.iter().copied(), 10) {
             firsts.push(rest[0].index);
@@ -121,7 +121,7 @@ mod tests {
 
     #[test]
     fn long_entries_fill_a_file() {
-        let entry = |index| EntryInfo { index, timestamp: 5, bytes: 20 << 20, is_idle: false };
+        let entry = |index| EntryBoundaryInfo { index, timestamp: 5, bytes: 20 << 20, is_idle: false };
         assert_eq!(next_file_entry_count([entry(1)], 10), None);
         assert_eq!(next_file_entry_count([entry(1), entry(2)], 10), Some(1));
     }

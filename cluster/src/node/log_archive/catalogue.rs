@@ -12,7 +12,7 @@ use fen_store::log_archive::{self as files, ArchiveError, LogOwner, LogRange};
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
 
-const FORMAT_VERSION: u8 = 1;
+const POSITION_FORMAT_VERSION: u8 = 1;
 
 /// The position up to which a group's log is archived.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -42,7 +42,7 @@ impl ArchivePosition {
     pub(crate) fn read(disk: &dyn Disk, owner: LogOwner) -> Result<Option<Self>, ArchiveError> {
         let bytes = read_file(disk, &group_dir(owner).join("reached"))?;
         let fields: Option<(u64, u64)> =
-            bytes.and_then(|bytes| cold::decode_table(FORMAT_VERSION, &bytes, checksum));
+            bytes.and_then(|bytes| cold::decode_table(POSITION_FORMAT_VERSION, &bytes, checksum));
         Ok(fields.map(|(next, time)| Self { next, time }))
     }
 
@@ -54,7 +54,7 @@ impl ArchivePosition {
 
     /// Records the position for other nodes.
     pub(crate) fn write(self, disk: &dyn Disk, owner: LogOwner, writer: u64) -> Result<(), ArchiveError> {
-        let bytes = cold::encode_table(FORMAT_VERSION, &(self.next, self.time), checksum);
+        let bytes = cold::encode_table(POSITION_FORMAT_VERSION, &(self.next, self.time), checksum);
         files::write_file_atomically(disk, &group_dir(owner).join("reached"), &bytes, writer)
     }
 }
@@ -67,8 +67,9 @@ impl LogArchiveCatalogue {
     pub(crate) fn open(disk: &dyn Disk, owner: LogOwner) -> Result<Self, ArchiveError> {
         let directory = group_dir(owner);
         let stored = read_file(disk, &directory.join("catalogue"))?;
-        let (open_bucket, full): FullBuckets =
-            stored.and_then(|bytes| cold::decode_table(FORMAT_VERSION, &bytes, checksum)).unwrap_or_default();
+        let (open_bucket, full): FullBuckets = stored
+            .and_then(|bytes| cold::decode_table(POSITION_FORMAT_VERSION, &bytes, checksum))
+            .unwrap_or_default();
         let to_range = |(first, last, time, bytes)| LogRange { first, last, time, bytes };
         let mut catalogue = Self { ranges: full.into_iter().map(to_range).collect(), corrupt: Vec::new() };
         for bucket in list_bucket_names(disk, &directory)? {
@@ -110,7 +111,7 @@ impl LogArchiveCatalogue {
         files::write_file_atomically(
             disk,
             &directory.join("catalogue"),
-            &cold::encode_table(FORMAT_VERSION, &full, checksum),
+            &cold::encode_table(POSITION_FORMAT_VERSION, &full, checksum),
             writer,
         )
     }
@@ -122,7 +123,7 @@ impl LogArchiveCatalogue {
 
     /// Returns the files that hold the log from entry `first` up to the next gap. Of overlapping files, the
     /// one that extends furthest is chosen.
-    pub(crate) fn chain_from(&self, first: u64) -> Vec<LogRange> {
+    pub(crate) fn contiguous_ranges_from(&self, first: u64) -> Vec<LogRange> {
         let (mut chain, mut next): (Vec<LogRange>, u64) = (Vec::new(), first);
         let mut best: Option<LogRange> = None;
         for range in &self.ranges {
@@ -143,7 +144,7 @@ impl LogArchiveCatalogue {
     }
 
     /// Removes the files whose last entry is before `first`.
-    pub(crate) fn remove_before(
+    pub(crate) fn remove_files_before(
         &mut self,
         disk: &dyn Disk,
         owner: LogOwner,
@@ -172,7 +173,10 @@ fn bucket_number(first: u64) -> u64 {
 }
 
 /// The file that reaches furthest, according to file names alone.
-pub(super) fn last_file(disk: &dyn Disk, owner: LogOwner) -> Result<Option<LogRange>, ArchiveError> {
+pub(super) fn find_furthest_range(
+    disk: &dyn Disk,
+    owner: LogOwner,
+) -> Result<Option<LogRange>, ArchiveError> {
     let directory = group_dir(owner);
     for bucket in list_bucket_names(disk, &directory)?.iter().rev() {
         let names = list_directory(disk, &directory.join(bucket))?;
@@ -214,7 +218,7 @@ mod tests {
 
     fn chained_ranges_from(disk: &MemoryDisk, first: u64) -> Vec<(u64, u64)> {
         let catalogue = LogArchiveCatalogue::open(disk, SAMPLE_LOG_OWNER).unwrap();
-        catalogue.chain_from(first).iter().map(|range| (range.first, range.last)).collect()
+        catalogue.contiguous_ranges_from(first).iter().map(|range| (range.first, range.last)).collect()
     }
 
     #[test]
@@ -243,7 +247,7 @@ mod tests {
         }
 
         let mut catalogue = LogArchiveCatalogue::open(&disk, SAMPLE_LOG_OWNER).unwrap();
-        catalogue.remove_before(&disk, SAMPLE_LOG_OWNER, 13, 1).unwrap();
+        catalogue.remove_files_before(&disk, SAMPLE_LOG_OWNER, 13, 1).unwrap();
         assert!(chained_ranges_from(&disk, 1).is_empty());
         assert_eq!(chained_ranges_from(&disk, 13), expected[1..]);
         disk.remove(&path).unwrap();

@@ -26,7 +26,7 @@ pub(crate) struct LinkedEntries {
 /// A file does not continue the entries before it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 #[error("entry {index} in the log archive belongs to a different history")]
-pub(crate) struct ForkError {
+pub(crate) struct DivergedHistoryError {
     index: u64,
 }
 
@@ -68,17 +68,17 @@ impl VerifiedLogChain {
     }
 
     /// Verifies the next file, which may overlap the one before. After an error the chain is unchanged.
-    pub(crate) fn extend(&mut self, file: &LinkedEntries) -> Result<(), ForkError> {
+    pub(crate) fn extend(&mut self, file: &LinkedEntries) -> Result<(), DivergedHistoryError> {
         let (Some(first), Some(last)) = (file.entries.first(), file.entries.last()) else { return Ok(()) };
         if let Some((tip, tip_digest)) = self.tip
             && first.position.index == tip.index + 1
             && (first.position.term < tip.term
                 || file.previous.is_some_and(|previous| previous != tip_digest))
         {
-            return Err(ForkError { index: first.position.index });
+            return Err(DivergedHistoryError { index: first.position.index });
         }
         if let Some(entry) = file.entries.iter().find(|entry| self.has_conflicting_entry(entry)) {
-            return Err(ForkError { index: entry.position.index });
+            return Err(DivergedHistoryError { index: entry.position.index });
         }
         if self.tip.is_none_or(|(tip, _)| tip.index < last.position.index) {
             self.tip = Some((last.position, entry_digest(last)));
@@ -121,11 +121,11 @@ mod tests {
         chain.extend(&sample_linked_entries(None, &[sample_entry(1, 1, 10), old.clone()])).unwrap();
         assert_eq!(
             chain.extend(&sample_linked_entries(Some(&new), &[sample_entry(3, 1, 80)])),
-            Err(ForkError { index: 3 })
+            Err(DivergedHistoryError { index: 3 })
         );
         assert_eq!(
             chain.extend(&sample_linked_entries(None, &[new, sample_entry(3, 1, 80)])),
-            Err(ForkError { index: 2 })
+            Err(DivergedHistoryError { index: 2 })
         );
         assert_eq!(chain.extend(&sample_linked_entries(Some(&old), &[sample_entry(3, 1, 30)])), Ok(()));
     }
@@ -137,7 +137,7 @@ mod tests {
         chain.extend(&sample_linked_entries(None, &[sample_entry(2, 3, 20)])).unwrap();
         assert_eq!(
             chain.extend(&sample_linked_entries(None, &[sample_entry(3, 2, 30)])),
-            Err(ForkError { index: 3 })
+            Err(DivergedHistoryError { index: 3 })
         );
     }
 
@@ -149,7 +149,7 @@ mod tests {
         );
         assert_eq!(
             VerifiedLogChain::starting_after(GroupId(1), 2, 20).extend(&archived),
-            Err(ForkError { index: 2 })
+            Err(DivergedHistoryError { index: 2 })
         );
         assert_eq!(VerifiedLogChain::starting_after(GroupId(1), 2, 70).extend(&archived), Ok(()));
     }

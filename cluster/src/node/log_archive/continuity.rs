@@ -4,7 +4,7 @@
 //! writes a `diverged` marker with the index at which the archive ends, so that standbys and `fen cluster archive` can report it. The
 //! marker expires when the archive grows past that index, which only its own history can cause.
 
-use super::catalogue::{checksum, last_file};
+use super::catalogue::{checksum, find_furthest_range};
 use super::chain::entry_digest;
 use super::file_ops::read_file;
 use super::{group_dir, read};
@@ -68,7 +68,7 @@ pub(super) struct ArchiveEnd {
 
 impl ArchiveEnd {
     pub(super) fn read(disk: &dyn Disk, owner: LogOwner, resume_at: u64) -> Result<Self, ArchiveError> {
-        let file = last_file(disk, owner)?;
+        let file = find_furthest_range(disk, owner)?;
         let entries = match file.map(|file| read(disk, owner, &file)) {
             Some(Ok(file)) => file.entries,
             // No reader gets past a corrupt file, so appending after it cannot join two histories.

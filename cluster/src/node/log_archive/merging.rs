@@ -19,7 +19,7 @@ use fen_store::log_archive::{
 };
 
 /// Merges the block or bucket that the last file completes.
-pub(super) fn merge_completed(
+pub(super) fn merge_completed_block_or_bucket(
     disk: &dyn Disk,
     owner: LogOwner,
     last: &LogRange,
@@ -39,8 +39,11 @@ pub(super) fn merge_completed(
     let Some(first_index) = catalogue.ranges().iter().find(is_candidate).map(|range| range.first) else {
         return Ok(());
     };
-    let chain: Vec<LogRange> =
-        catalogue.chain_from(first_index).into_iter().take_while(|file| is_candidate(&file)).collect();
+    let chain: Vec<LogRange> = catalogue
+        .contiguous_ranges_from(first_index)
+        .into_iter()
+        .take_while(|file| is_candidate(&file))
+        .collect();
     for run in mergeable_file_runs(&chain) {
         let Some(merged) = merge(disk, owner, run, writer)? else { continue };
         let is_replaced =
@@ -144,7 +147,7 @@ mod tests {
     const SAMPLE_LOG_OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
 
     /// Writes files of `each` entries for `first..end`, as a lightly used log would.
-    fn write_files(disk: &MemoryDisk, (first, end): (u64, u64), each: usize) -> Vec<LogRange> {
+    fn write_sample_files(disk: &MemoryDisk, (first, end): (u64, u64), each: usize) -> Vec<LogRange> {
         let indexes: Vec<u64> = (first..end).collect();
         let mut written = Vec::new();
         for part in indexes.chunks(each) {
@@ -171,10 +174,10 @@ mod tests {
     fn small_files_are_merged_and_stay_readable() {
         let disk = MemoryDisk::new();
         // An archive that was started in the middle of a block.
-        let small = write_files(&disk, (4_000, 2 * ENTRIES_PER_ARCHIVE_BLOCK), 700);
-        merge_completed(&disk, SAMPLE_LOG_OWNER, &small[2], 1).unwrap();
+        let small = write_sample_files(&disk, (4_000, 2 * ENTRIES_PER_ARCHIVE_BLOCK), 700);
+        merge_completed_block_or_bucket(&disk, SAMPLE_LOG_OWNER, &small[2], 1).unwrap();
         assert_eq!(index_ranges(&disk).len(), small.len(), "no merge before a block is complete");
-        merge_completed(&disk, SAMPLE_LOG_OWNER, small.last().unwrap(), 1).unwrap();
+        merge_completed_block_or_bucket(&disk, SAMPLE_LOG_OWNER, small.last().unwrap(), 1).unwrap();
         assert_eq!(index_ranges(&disk), [(4_000, 4_699), (4_700, 2 * ENTRIES_PER_ARCHIVE_BLOCK - 1)]);
         let entries = read(&disk, SAMPLE_LOG_OWNER, &small[3]).unwrap().entries;
         let (first, last) = (entries.first().unwrap(), entries.last().unwrap());
@@ -185,7 +188,7 @@ mod tests {
     #[test]
     fn files_of_two_histories_are_not_merged() {
         let disk = MemoryDisk::new();
-        write_files(&disk, (1, ENTRIES_PER_ARCHIVE_BLOCK - 1), 2_000);
+        write_sample_files(&disk, (1, ENTRIES_PER_ARCHIVE_BLOCK - 1), 2_000);
         let entry = ArchivedLogEntry {
             index: ENTRIES_PER_ARCHIVE_BLOCK - 1,
             term: 1,
@@ -196,20 +199,20 @@ mod tests {
         };
         let (last, bytes) = files::encode_after(SAMPLE_LOG_OWNER, std::num::NonZeroU64::new(1), &[entry]);
         files::write_file_atomically(&disk, &range_file_path(SAMPLE_LOG_OWNER, &last), &bytes, 1).unwrap();
-        merge_completed(&disk, SAMPLE_LOG_OWNER, &last, 1).unwrap();
+        merge_completed_block_or_bucket(&disk, SAMPLE_LOG_OWNER, &last, 1).unwrap();
         assert_eq!(index_ranges(&disk).len(), 4);
     }
 
     #[test]
     fn full_bucket_is_merged_unless_a_file_is_corrupt() {
         let disk = MemoryDisk::new();
-        let blocks = write_files(&disk, (1 << 16, 2 << 16), 4_096);
+        let blocks = write_sample_files(&disk, (1 << 16, 2 << 16), 4_096);
         let path = range_file_path(SAMPLE_LOG_OWNER, &blocks[3]);
         assert!(disk.flip_bit(&path, 200, 1));
-        merge_completed(&disk, SAMPLE_LOG_OWNER, blocks.last().unwrap(), 1).unwrap();
+        merge_completed_block_or_bucket(&disk, SAMPLE_LOG_OWNER, blocks.last().unwrap(), 1).unwrap();
         assert_eq!(index_ranges(&disk).len(), blocks.len(), "no readable data is lost");
         assert!(disk.flip_bit(&path, 200, 1));
-        merge_completed(&disk, SAMPLE_LOG_OWNER, blocks.last().unwrap(), 1).unwrap();
+        merge_completed_block_or_bucket(&disk, SAMPLE_LOG_OWNER, blocks.last().unwrap(), 1).unwrap();
         assert_eq!(index_ranges(&disk), [(1 << 16, (2 << 16) - 1)]);
     }
 }

@@ -56,13 +56,13 @@ struct SyncPeer<'a> {
 impl SyncPeer<'_> {
     /// Applies the peer's erasures and copies the texts that this node is missing.
     async fn sync_texts(&self) -> Result<(), ServeError> {
-        let local = self.local_names().await?;
+        let local = self.list_local_file_names().await?;
         let local_digest = digest_of_names(&local);
         let (mut missing, mut after) = (Vec::new(), String::new());
         loop {
             let lines = self
                 .router
-                .request_texts(
+                .send_texts_request(
                     self.node,
                     self.address,
                     &RemittanceTextsRequest::Names(local_digest, after.clone()),
@@ -82,7 +82,7 @@ impl SyncPeer<'_> {
         for (key, kind) in &erased {
             let (offset, length) = parse_erased_range(kind).unwrap_or_default();
             let query = wire::TextsQuery { key: records::halves(*key), of_loans: false, offset, length };
-            ignore_rejection(self.router.serve_texts(RemittanceTextsRequest::Erase(query)).await)?;
+            ignore_rejection(self.router.serve_texts_request(RemittanceTextsRequest::Erase(query)).await)?;
         }
         let is_erased = |key: u128| {
             erased.contains(&(key, ERASED_EXTENSION))
@@ -97,10 +97,11 @@ impl SyncPeer<'_> {
     }
 
     /// Returns the names of this node's texts and tombstones.
-    async fn local_names(&self) -> Result<BTreeSet<String>, ServeError> {
+    async fn list_local_file_names(&self) -> Result<BTreeSet<String>, ServeError> {
         let (mut local, mut after) = (BTreeSet::new(), String::new());
         loop {
-            let lines = self.router.serve_texts(RemittanceTextsRequest::Names([0; 32], after)).await?;
+            let lines =
+                self.router.serve_texts_request(RemittanceTextsRequest::Names([0; 32], after)).await?;
             let lines = String::from_utf8_lossy(&lines).into_owned();
             let Some(last) = lines.lines().next_back() else { return Ok(local) };
             after = String::from(last);
@@ -116,7 +117,7 @@ impl SyncPeer<'_> {
             let query = wire::TextsQuery { key: records::halves(key), of_loans: false, offset, length };
             let response = self
                 .router
-                .request_texts(self.node, self.address, &RemittanceTextsRequest::Read(query))
+                .send_texts_request(self.node, self.address, &RemittanceTextsRequest::Read(query))
                 .await?;
             let chunk: wire::TextsPiece = crate::peer_request::decode_message(response)?;
             // The peer has erased them in the meantime.
@@ -126,7 +127,7 @@ impl SyncPeer<'_> {
             offset += chunk.content.len() as u64;
             let is_last = offset >= chunk.size;
             self.router
-                .serve_texts(RemittanceTextsRequest::Store(wire::TextsPiece { has_loans, ..chunk }))
+                .serve_texts_request(RemittanceTextsRequest::Store(wire::TextsPiece { has_loans, ..chunk }))
                 .await?;
             if is_last {
                 return Ok(());

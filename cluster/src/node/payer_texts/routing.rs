@@ -13,7 +13,10 @@ use tokio::time::Instant;
 
 impl ShardRouter {
     /// Handles a request on this node, whether or not it is the leader.
-    pub(crate) async fn serve_texts(&self, request: RemittanceTextsRequest) -> Result<Bytes, ServeError> {
+    pub(crate) async fn serve_texts_request(
+        &self,
+        request: RemittanceTextsRequest,
+    ) -> Result<Bytes, ServeError> {
         match self.texts.get() {
             Some(store) => store.serve(request).await,
             None => Err(ServeError::Unavailable("the node is still starting".to_owned())),
@@ -21,7 +24,7 @@ impl ShardRouter {
     }
 
     /// Sends a request to all nodes concurrently and returns each node's result.
-    async fn broadcast_texts(
+    async fn broadcast_texts_request(
         &self,
         request: &RemittanceTextsRequest,
         deadline: Instant,
@@ -29,21 +32,21 @@ impl ShardRouter {
         let directory = self.directory();
         let requests = directory.nodes.iter().map(|(id, entry)| async move {
             let node = NodeId(*id);
-            let response = self.request_texts(node, &entry.peer_address, request);
+            let response = self.send_texts_request(node, &entry.peer_address, request);
             let timed_out = |_elapsed| Err(ServeError::Unavailable("request timed out".to_owned()));
             (node, tokio::time::timeout_at(deadline, response).await.unwrap_or_else(timed_out))
         });
         join_all(requests).await
     }
 
-    pub(super) async fn request_texts(
+    pub(super) async fn send_texts_request(
         &self,
         node: NodeId,
         address: &str,
         request: &RemittanceTextsRequest,
     ) -> Result<Bytes, ServeError> {
         if node == self.node() {
-            return self.serve_texts(request.clone()).await;
+            return self.serve_texts_request(request.clone()).await;
         }
         self.request_directory_node(node, address, self.encode_request(&PeerRequest::Texts(request.clone())))
             .await
@@ -56,7 +59,7 @@ impl ShardRouter {
         deadline: Instant,
     ) -> wire::TextsNodes {
         let mut nodes = wire::TextsNodes::default();
-        for (node, response) in self.broadcast_texts(request, deadline).await {
+        for (node, response) in self.broadcast_texts_request(request, deadline).await {
             match response {
                 Ok(_) => nodes.done += 1,
                 Err(error) => nodes.missing.push(format!("{node}: {error}")),
@@ -74,11 +77,13 @@ impl ShardRouter {
         let read = |response: Bytes| -> Result<wire::TextsPiece, ServeError> {
             crate::peer_request::decode_message(response)
         };
-        let local = read(self.serve_texts(RemittanceTextsRequest::Read(query)).await?)?;
+        let local = read(self.serve_texts_request(RemittanceTextsRequest::Read(query)).await?)?;
         if local.size > 0 {
             return Ok(local);
         }
-        for (_node, response) in self.broadcast_texts(&RemittanceTextsRequest::Read(query), deadline).await {
+        for (_node, response) in
+            self.broadcast_texts_request(&RemittanceTextsRequest::Read(query), deadline).await
+        {
             if let Ok(chunk) = response.and_then(read)
                 && chunk.size > 0
             {
@@ -90,9 +95,15 @@ impl ShardRouter {
 
     /// Lists the files for which any node has texts. An unreachable node has none that the others lack,
     /// unless they were down.
-    pub(crate) async fn texts_keys(&self, query: wire::TextsQuery, deadline: Instant) -> wire::Ids {
+    pub(crate) async fn list_cluster_text_keys(
+        &self,
+        query: wire::TextsQuery,
+        deadline: Instant,
+    ) -> wire::Ids {
         let mut keys = BTreeSet::new();
-        for (_node, response) in self.broadcast_texts(&RemittanceTextsRequest::List(query), deadline).await {
+        for (_node, response) in
+            self.broadcast_texts_request(&RemittanceTextsRequest::List(query), deadline).await
+        {
             let found = response
                 .ok()
                 .and_then(|response| crate::peer_request::decode_message::<wire::Ids>(response).ok());

@@ -116,11 +116,11 @@ impl BalancerTimers {
     }
 
     /// Returns the seconds that remain of the hold, if there is one.
-    fn hold_left(&self) -> Option<u64> {
+    fn hold_remaining_seconds(&self) -> Option<u64> {
         self.hold.map(|(_, since)| self.config.hold_seconds.saturating_sub(since.elapsed().as_secs()))
     }
 
-    fn settling_left(&self) -> u64 {
+    fn settling_remaining_seconds(&self) -> u64 {
         let elapsed = self.conditions.as_ref().map_or(0, |(_, since)| since.elapsed().as_secs());
         self.config.settle_seconds.saturating_sub(elapsed)
     }
@@ -135,7 +135,7 @@ impl ReconcilerRound<'_> {
         let (state, placement) = (&self.directory.balancer, self.current_placement());
         let waiting = self.waiting_reason();
         let finish = DirectoryChange::Balancer(BalancerChange::Finish { revision: state.revision });
-        if self.timers.hold_left() == Some(0) {
+        if self.timers.hold_remaining_seconds() == Some(0) {
             self.try_change_directory(&finish).await;
         } else if state.is_automatic || state.is_requested {
             let is_free = waiting.is_none();
@@ -145,7 +145,7 @@ impl ReconcilerRound<'_> {
                 None => {}
             }
         }
-        let held = self.timers.hold_left().map(|seconds| {
+        let held = self.timers.hold_remaining_seconds().map(|seconds| {
             format!("shards that an operator placed stay where they are for another {seconds} s")
         });
         BalancerView { placement, waiting: waiting.or(held) }
@@ -159,13 +159,13 @@ impl ReconcilerRound<'_> {
             return Some("the balancer is paused".to_owned());
         }
         if state.hold.as_ref().is_some_and(|hold| hold.covers_all) {
-            let seconds = self.timers.hold_left().unwrap_or(0);
+            let seconds = self.timers.hold_remaining_seconds().unwrap_or(0);
             return Some(format!("an operator's placement is kept for another {seconds} s"));
         }
         if !self.steps.is_empty() || has_moving_shard || !self.directory.leaving.is_empty() {
             return Some("another change is in progress".to_owned());
         }
-        let seconds = self.timers.settling_left();
+        let seconds = self.timers.settling_remaining_seconds();
         (seconds > 0 && !state.is_requested).then(|| format!("the cluster settles for another {seconds} s"))
     }
 
@@ -184,7 +184,7 @@ impl ReconcilerRound<'_> {
     }
 
     fn current_placement(&self) -> ClusterPlacement {
-        let (directory, offsets) = (self.directory, self.router.clocks().offsets_ms());
+        let (directory, offsets) = (self.directory, self.router.clocks().peer_offsets_ms());
         let node = |id: &u64| {
             let state = self.timers.node_state(*id, &offsets);
             let is_leaving = state == NodeState::Up && directory.leaving.contains(id);
@@ -208,11 +208,11 @@ impl ReconcilerRound<'_> {
         }
         let PlannedMove { group, from, to, reason } = planned;
         let earlier = self.timers.attempts.get(&(group, to)).map_or(0, |(count, _)| *count);
-        if self.is_ready_for(&planned).await {
+        if self.is_move_target_ready(&planned).await {
             tracing::info!(shard = group, from, to, reason = reason.name(), "balancer move started");
             if reason == MovePurpose::Leaders {
                 let request = MembershipRequest::TransferLeadership(wire::NodeIds { ids: vec![to] });
-                if let Err(error) = self.membership_request(GroupId(group), request).await {
+                if let Err(error) = self.send_membership_request(GroupId(group), request).await {
                     tracing::warn!(shard = group, to, fault = %error, "leadership transfer failed");
                 }
             } else {
@@ -228,7 +228,7 @@ impl ReconcilerRound<'_> {
 
     /// Checks the target just before a move. A shard accepts no commands while it transfers its leadership,
     /// so that target must have caught up, too.
-    async fn is_ready_for(&self, planned: &PlannedMove) -> bool {
+    async fn is_move_target_ready(&self, planned: &PlannedMove) -> bool {
         let to = NodeId(planned.to);
         let Some(entry) = self.directory.node_entry(to) else { return false };
         self.router.fetch_node_release(to, &entry.peer_address).await.is_ok()

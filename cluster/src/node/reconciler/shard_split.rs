@@ -41,7 +41,7 @@ impl ReconcilerRound<'_> {
     async fn advance_shard_split(&mut self, shard_split: &ShardSplit) -> Result<String, ServeError> {
         let (group, parent) = (shard_split.shard.group, shard_split.parent);
         let (child_id, parent_id) = (GroupId(group), GroupId(parent));
-        if let Some((lost, nodes)) = self.restart_nodes(shard_split) {
+        if let Some((lost, nodes)) = self.plan_split_restart(shard_split) {
             tracing::warn!(
                 shard = group,
                 node = lost,
@@ -83,7 +83,7 @@ impl ReconcilerRound<'_> {
             self.try_change_directory(&DirectoryChange::SplitReleased { group, at }).await;
             return Ok(format!("shard {parent} has released its customers"));
         }
-        if !self.reconcile_group(child_id, &shard_split.shard.wanted, &[]).await {
+        if !self.reconcile_group_membership(child_id, &shard_split.shard.wanted, &[]).await {
             return Ok(format!("its replicas are catching up with shard {parent}"));
         }
         if !shard_split.is_whole {
@@ -91,7 +91,7 @@ impl ReconcilerRound<'_> {
             return Ok("its replicas are complete".to_owned());
         }
         if self.directory.has_balancer() && shard_split.copied_at.is_none() {
-            return self.record_copy(group, parent).await;
+            return self.record_new_shard_origin(group, parent).await;
         }
         self.submit_split_command(child_id, kind::SPLIT_TAKE_OVER_KIND, parent, shard_split).await?;
         self.submit_split_command(parent_id, kind::SPLIT_CLOSE_KIND, group, shard_split).await?;
@@ -100,7 +100,7 @@ impl ReconcilerRound<'_> {
     }
 
     /// Records the origin of the new shard, from which a standby or a restore reproduces it.
-    async fn record_copy(&mut self, group: u32, parent: u32) -> Result<String, ServeError> {
+    async fn record_new_shard_origin(&mut self, group: u32, parent: u32) -> Result<String, ServeError> {
         let response =
             self.request_from_leader(GroupId(group), &PeerRequest::Read(ShardQuery::CopiedAt)).await?;
         let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
@@ -115,7 +115,7 @@ impl ReconcilerRound<'_> {
 
     /// If the split must restart, returns the node that has stalled it and the nodes of the next attempt.
     /// Without a spare node, it restarts only to unblock customers, and then waits for the node.
-    fn restart_nodes(&self, shard_split: &ShardSplit) -> Option<(u64, Vec<u64>)> {
+    fn plan_split_restart(&self, shard_split: &ShardSplit) -> Option<(u64, Vec<u64>)> {
         if shard_split.is_whole || !self.directory.has_balancer() {
             return None;
         }

@@ -56,10 +56,20 @@ impl ShardRouter {
         {
             return Ok(batch);
         }
-        Box::pin(self.mark_posts(proposer, steps::copy_unaligned_records(&batch).unwrap_or_default())).await
+        Box::pin(
+            self.mark_posts_to_closed_payees(
+                proposer,
+                steps::copy_unaligned_records(&batch).unwrap_or_default(),
+            ),
+        )
+        .await
     }
 
-    async fn mark_posts(&self, proposer: &Proposer, mut events: Vec<Transfer>) -> Result<Bytes, ServeError> {
+    async fn mark_posts_to_closed_payees(
+        &self,
+        proposer: &Proposer,
+        mut events: Vec<Transfer>,
+    ) -> Result<Bytes, ServeError> {
         let (group, status) = (proposer.group(), proposer.group().status());
         if !status.is_leader {
             return Err(ServeError::NotLeader(status.leader));
@@ -72,7 +82,7 @@ impl ShardRouter {
             events.iter().filter(|event| is_post(event)).map(|post| post.pending_id).collect();
         let payees = group.read_local(move |machine| remote_payees(machine.books(), &ids)).await?;
         let closed = Arc::new(Caller::cluster_internal())
-            .run_in_scope(self.closed_accounts(payees.values().copied().collect()))
+            .run_in_scope(self.find_closed_accounts(payees.values().copied().collect()))
             .await;
         for post in events.iter_mut().filter(|event| is_post(event)) {
             if post.timestamp == PAYEE_CLOSED_MARKER {
@@ -88,7 +98,7 @@ impl ShardRouter {
     }
 
     /// Returns those of the accounts that their shards report as closed in time.
-    async fn closed_accounts(&self, accounts: BTreeSet<AccountId>) -> BTreeSet<AccountId> {
+    async fn find_closed_accounts(&self, accounts: BTreeSet<AccountId>) -> BTreeSet<AccountId> {
         let (directory, deadline) = (self.directory(), Instant::now() + PAYEE_LOOKUP_TIMEOUT);
         let mut by_shard: BTreeMap<GroupId, wire::Ids> = BTreeMap::new();
         for account in accounts {

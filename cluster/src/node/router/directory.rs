@@ -23,7 +23,10 @@ use std::sync::PoisonError;
 
 impl ShardRouter {
     /// Serves a request to the cluster directory, if this node is its leader.
-    pub(super) fn serve_directory(&self, request: PeerRequest) -> BoxFuture<'_, Result<Bytes, GroupError>> {
+    pub(super) fn serve_directory_request(
+        &self,
+        request: PeerRequest,
+    ) -> BoxFuture<'_, Result<Bytes, GroupError>> {
         self.handle_directory_request(request).boxed()
     }
 
@@ -70,13 +73,15 @@ impl ShardRouter {
                 Ok(group.propose(entry_batch).await?.0)
             }
             PeerRequest::Batches(query) => {
-                let listed =
-                    group.read(move |machine| list_files(machine.payment_file_registry(), &query)).await?;
+                let listed = group
+                    .read(move |machine| query_batch_files(machine.payment_file_registry(), &query))
+                    .await?;
                 Ok(Bytes::from(listed.encode_to_vec()))
             }
             PeerRequest::StandingInstructions(query) => {
-                let listed =
-                    group.read(move |machine| list_standing(machine.payment_file_registry(), &query)).await?;
+                let listed = group
+                    .read(move |machine| query_standing_instructions(machine.payment_file_registry(), &query))
+                    .await?;
                 Ok(Bytes::from(listed.encode_to_vec()))
             }
             PeerRequest::Snapshot(snapshot_request) => {
@@ -112,7 +117,7 @@ impl ShardRouter {
                     .current_balancer_view(&directory);
                 // The caller retries until the reconciler has seen the latest change.
                 let view = view.ok_or(GroupError::NotLeader { leader: None })?;
-                Ok(Bytes::from(view.into_message(directory.balancer.is_automatic).encode_to_vec()))
+                Ok(Bytes::from(view.into_rebalance_plan(directory.balancer.is_automatic).encode_to_vec()))
             }
             PeerRequest::Membership(MembershipRequest::TransferLeadership(to)) => {
                 group.read_index().await?;
@@ -148,7 +153,7 @@ impl ShardRouter {
 }
 
 /// Lists the registry's files that match a query.
-fn list_files(batches: &Batches, query: &wire::BatchQuery) -> wire::BatchList {
+fn query_batch_files(batches: &Batches, query: &wire::BatchQuery) -> wire::BatchList {
     let is_match =
         |entry: &&BatchEntry| query.message_id.is_empty() || query.message_id == entry.file.message_id;
     let limit = usize::try_from(query.limit.min(ENTRIES_MAX)).unwrap_or(0);
@@ -157,7 +162,7 @@ fn list_files(batches: &Batches, query: &wire::BatchQuery) -> wire::BatchList {
 }
 
 /// Lists the standing instructions that match a query.
-fn list_standing(batches: &Batches, query: &wire::StandingQuery) -> wire::StandingList {
+fn query_standing_instructions(batches: &Batches, query: &wire::StandingQuery) -> wire::StandingList {
     let instructions = batches.standing_instructions();
     let selection = if query.of_day { Which::OfDay } else { Which::All };
     let limit = usize::try_from(query.limit.min(ENTRIES_MAX)).unwrap_or(0);

@@ -11,7 +11,7 @@ use fen_raft::{GroupError, GroupId, Peer};
 use tokio::time::Instant;
 
 impl ShardRouter {
-    /// Like [`Self::serve_directory`], but redirects to another voter on timeout, because a node with a full
+    /// Like [`Self::serve_directory_request`], but redirects to another voter on timeout, because a node with a full
     /// or hanging disk does not learn who the leader is.
     pub(super) async fn serve_directory_or_redirect(
         &self,
@@ -22,7 +22,7 @@ impl ShardRouter {
         let leads = self.directory_group().is_some_and(|group| group.status().is_leader);
         let local_deadline = if leads { deadline } else { deadline.min(Instant::now() + PEER_TIMEOUT) };
         if let Ok(served) =
-            tokio::time::timeout_at(local_deadline, self.serve_directory(request.clone())).await
+            tokio::time::timeout_at(local_deadline, self.serve_directory_request(request.clone())).await
         {
             return served;
         }

@@ -4,7 +4,7 @@ use super::{NO_LEADER_RETRY_DELAY, PEER_TIMEOUT, ShardRouter};
 use crate::compat_0_2_0_3::decode_directory_rejection;
 use crate::directory::DirectoryChange;
 use crate::error::ServeError;
-use crate::node::access::attach_requester;
+use crate::node::access::attach_requester_to_change;
 use crate::peer_request::{self, PeerRequest};
 use crate::traces;
 use bytes::Bytes;
@@ -23,18 +23,18 @@ impl ShardRouter {
         change: &DirectoryChange,
         deadline: Instant,
     ) -> Result<(), ServeError> {
-        let request = PeerRequest::Change(attach_requester(change, &self.directory()).encode());
-        let reason = self.request_directory(&request, deadline).await?;
+        let request = PeerRequest::Change(attach_requester_to_change(change, &self.directory()).encode());
+        let reason = self.request_from_directory_leader(&request, deadline).await?;
         rejection_to_result(&reason)
     }
 
     /// Sends a request to the directory leader, on whichever node it is.
-    pub(crate) fn request_directory<'a>(
+    pub(crate) fn request_from_directory_leader<'a>(
         &'a self,
         request: &'a PeerRequest,
         deadline: Instant,
     ) -> BoxFuture<'a, Result<Bytes, ServeError>> {
-        let span = traces::group_span(GroupId::DIRECTORY);
+        let span = traces::leader_request_span(GroupId::DIRECTORY);
         self.request_directory_with_retry(request, deadline).instrument(span).boxed()
     }
 
@@ -63,7 +63,7 @@ impl ShardRouter {
             {
                 return Err(error);
             }
-            if let Some(rejected) = self.quorum_rejection(GroupId::DIRECTORY) {
+            if let Some(rejected) = self.quorum_rejection_error(GroupId::DIRECTORY) {
                 return Err(rejected);
             }
             if Instant::now() + NO_LEADER_RETRY_DELAY >= deadline {
@@ -92,7 +92,7 @@ impl ShardRouter {
         address: &str,
     ) -> Result<wire::NodeRelease, ServeError> {
         let response = if node == self.node {
-            self.serve_directory(PeerRequest::Release).await?
+            self.serve_directory_request(PeerRequest::Release).await?
         } else {
             let link = self.links.link_to(node, address, StreamKind::Forward);
             let result = fen_raft::forward_to_leader(

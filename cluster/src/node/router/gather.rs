@@ -27,7 +27,7 @@ const SLOW_SHARD_RECORD_TTL: Duration = Duration::from_secs(3);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A read of one shard that has not finished.
-pub(crate) type ShardRead<'a> = (GroupId, BoxFuture<'a, Result<Bytes, ServeError>>);
+pub(crate) type PendingShardRead<'a> = (GroupId, BoxFuture<'a, Result<Bytes, ServeError>>);
 /// The responses of several shards, ordered by shard.
 pub(crate) type ShardResponses = Vec<(GroupId, Bytes)>;
 /// Decides whether some responses determine a query's result.
@@ -42,9 +42,9 @@ enum ShardOutageKind {
 
 /// The shards that recently failed to respond to this node. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct SlowShards(Arc<Mutex<BTreeMap<(GroupId, ShardOutageKind), Instant>>>);
+pub(crate) struct RecentShardOutages(Arc<Mutex<BTreeMap<(GroupId, ShardOutageKind), Instant>>>);
 
-impl SlowShards {
+impl RecentShardOutages {
     fn lock_outages(&self) -> MutexGuard<'_, BTreeMap<(GroupId, ShardOutageKind), Instant>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -94,7 +94,7 @@ pub(crate) fn require_all_parts<T>(parts: Vec<Result<T, ServeError>>) -> Result<
 }
 
 impl ShardRouter {
-    pub(crate) fn slow_shards(&self) -> &SlowShards {
+    pub(crate) fn slow_shards(&self) -> &RecentShardOutages {
         &self.slow_shards
     }
 
@@ -102,7 +102,7 @@ impl ShardRouter {
     /// if the other responses make the result certain.
     pub(crate) async fn gather_shard_reads(
         &self,
-        reads: Vec<ShardRead<'_>>,
+        reads: Vec<PendingShardRead<'_>>,
         is_certain: IsResultDetermined<'_>,
     ) -> Result<ShardResponses, ServeError> {
         let started = Instant::now();
@@ -131,7 +131,7 @@ impl ShardRouter {
                     let position = responses.partition_point(|(other, _)| *other < group);
                     responses.insert(position, (group, response));
                 }
-                Err(error) if error.is_unavailable() => errors.push(Err::<(), ServeError>(error)),
+                Err(error) if error.is_outcome_unknown() => errors.push(Err::<(), ServeError>(error)),
                 Err(error) => return Err(error),
             }
         }
@@ -142,9 +142,9 @@ impl ShardRouter {
     }
 
     /// Runs a read, or returns `None` if its shard turns out to be down. A shard that is only slow is waited for.
-    pub(crate) async fn unless_down(
+    pub(crate) async fn read_unless_shard_down(
         &self,
-        (group, read): ShardRead<'_>,
+        (group, read): PendingShardRead<'_>,
     ) -> Option<Result<Bytes, ServeError>> {
         let is_down = async {
             tokio::time::sleep(self.slow_shards.grace_period(group)).await;

@@ -41,7 +41,7 @@ impl ShardRouter {
     pub(crate) async fn record_existing_ids(&self) -> Option<String> {
         let mut progress = self.backfill.lock().await;
         let directory = self.directory();
-        if progress.is_done || !directory.forwards_ids() {
+        if progress.is_done || !directory.supports_forwarding_records() {
             return None;
         }
         let step = "recording the ids of existing loans, receivables and decisions";
@@ -69,30 +69,30 @@ impl ShardRouter {
         let mut incomplete = Vec::new();
         for shard in &directory.shards {
             let group = GroupId(shard.group);
-            match self.export_ids(directory, group, progress, until).await? {
+            match self.register_shard_ids(directory, group, progress, until).await? {
                 BackfillStage::Pending => return Ok(Some(group)),
                 BackfillStage::Exported => incomplete.push(group),
                 BackfillStage::Complete => {}
             }
         }
         for group in incomplete {
-            self.advance_stage(group, BackfillStage::Complete).await?;
+            self.submit_backfill_stage(group, BackfillStage::Complete).await?;
         }
         // A shard that is being created may have been copied at an earlier stage.
-        progress.is_done =
-            directory.shard_split.is_none() && self.directory().next_shard() == directory.next_shard();
+        progress.is_done = directory.shard_split.is_none()
+            && self.directory().next_shard_number() == directory.next_shard_number();
         Ok(None)
     }
 
     /// Registers a shard's objects until the time is over, and returns its stage.
-    async fn export_ids(
+    async fn register_shard_ids(
         &self,
         directory: &Directory,
         group: GroupId,
         progress: &mut IdBackfillProgress,
         until: Instant,
     ) -> Result<BackfillStage, ServeError> {
-        let listed = (group.0, directory.next_shard());
+        let listed = (group.0, directory.next_shard_number());
         loop {
             let page = if progress.listed == listed { progress.next_page } else { 0 };
             let query = ShardQuery::UnrecordedIds(page);
@@ -107,9 +107,9 @@ impl ShardRouter {
                 listing.entries.iter().filter(|entry| directory.home_shard_of(entry.object.id) != group);
             let records: Vec<_> =
                 foreign.map(|entry| entry.with_code(ForwardingRecordChange::Register)).collect();
-            self.change_records(records, Instant::now() + STEP_TIMEOUT).await?;
+            self.change_forwarding_records(records, Instant::now() + STEP_TIMEOUT).await?;
             if !listing.has_more {
-                self.advance_stage(group, BackfillStage::Exported).await?;
+                self.submit_backfill_stage(group, BackfillStage::Exported).await?;
                 return Ok(BackfillStage::Exported);
             }
             (progress.listed, progress.next_page) = (listed, page + 1);
@@ -119,7 +119,7 @@ impl ShardRouter {
         }
     }
 
-    async fn advance_stage(&self, group: GroupId, stage: BackfillStage) -> Result<(), ServeError> {
+    async fn submit_backfill_stage(&self, group: GroupId, stage: BackfillStage) -> Result<(), ServeError> {
         let body = Bytes::from(vec![stage.number()]);
         self.submit_as_cluster(group, ADVANCE_BACKFILL_STAGE, body, Instant::now() + STEP_TIMEOUT)
             .await

@@ -59,7 +59,8 @@ impl IdClaimPlan {
     fn new(books: &ShardLedger, directory: &Directory, mut unused: Vec<OwnedId>) -> Self {
         let book = books.shard().book();
         unused.retain(|object| !object.kind.is_known_to_book(book, object.id));
-        let writes_records = directory.forwards_ids() || book.behaviour().forwards_ids_from_home_slots();
+        let writes_records =
+            directory.supports_forwarding_records() || book.behaviour().forwards_ids_from_home_slots();
         let is_local = |object: &OwnedId| {
             directory.home_shard_of(object.id).0 == books.number() && books.needs_no_claim(object)
         };
@@ -83,10 +84,10 @@ impl ShardRouter {
         if created.is_empty() {
             return proposer.submit(command).await;
         }
-        Box::pin(self.submit_creating(proposer, command, created)).await
+        Box::pin(self.claim_ids_and_submit(proposer, command, created)).await
     }
 
-    async fn submit_creating(
+    async fn claim_ids_and_submit(
         &self,
         proposer: &Proposer,
         command: PackedCommand,
@@ -98,7 +99,8 @@ impl ShardRouter {
         if !initial.is_leader {
             return Err(ServeError::NotLeader(initial.leader));
         }
-        let unrecorded = (!directory.forwards_ids()).then(|| proposer.announced_ids().unrecorded_command());
+        let unrecorded = (!directory.supports_forwarding_records())
+            .then(|| proposer.announced_ids().track_unrecorded_command());
         // A new leader may not have applied an upgrade or a split yet.
         if initial.applied.is_none_or(|applied| applied.term < initial.term) {
             group.read_index().await?;
@@ -119,10 +121,10 @@ impl ShardRouter {
         if !status.is_leader || status.term != initial.term {
             return Err(ServeError::NotLeader(status.leader));
         }
-        let response = proposer.submit_announced(command, Some(announcement)).await;
+        let response = proposer.submit_with_announced_ids(command, Some(announcement)).await;
         if !claims.is_empty()
-            && !response.as_ref().is_err_and(ServeError::is_unavailable)
-            && let Err(error) = self.release_unused(proposer, claims).await
+            && !response.as_ref().is_err_and(ServeError::is_outcome_unknown)
+            && let Err(error) = self.release_unused_id_claims(proposer, claims).await
         {
             tracing::debug!(%error, "unused forwarding records remain until their ids are claimed again");
         }
@@ -155,7 +157,7 @@ impl ShardRouter {
         };
         let claims: Vec<_> =
             wanted.values().map(|object| IdEntry::new(*object, ForwardingRecordChange::Claim)).collect();
-        let results = self.change_records(claims, deadline).await?;
+        let results = self.change_forwarding_records(claims, deadline).await?;
         let (mut claimed, contested): (Vec<_>, Vec<_>) = results.into_iter().partition(is_claimed);
         if contested.is_empty() {
             return Ok(claimed);
@@ -163,7 +165,7 @@ impl ShardRouter {
         if contested.iter().any(|result| result.code != IdPresence::Forwarded) {
             return Err(ServeError::Busy);
         }
-        self.require_orphaned(&contested, deadline).await?;
+        self.require_orphaned_id_records(&contested, deadline).await?;
         let replace = |record: &IdEntry<IdPresence>| {
             Some(IdEntry {
                 object: wanted_for(record)?,
@@ -172,13 +174,13 @@ impl ShardRouter {
             })
         };
         let replacements: Vec<_> = contested.iter().filter_map(replace).collect();
-        claimed.extend(self.change_records(replacements, deadline).await?);
+        claimed.extend(self.change_forwarding_records(replacements, deadline).await?);
         if claimed.iter().all(is_claimed) { Ok(claimed) } else { Err(ServeError::Busy) }
     }
 
     /// Returns `Busy` unless the owners' leaders confirm that they have neither created nor announced the
     /// objects of these records.
-    async fn require_orphaned(
+    async fn require_orphaned_id_records(
         &self,
         records: &[IdEntry<IdPresence>],
         deadline: Instant,
@@ -203,7 +205,7 @@ impl ShardRouter {
     }
 
     /// Removes the records of ids whose creation was rejected.
-    async fn release_unused(
+    async fn release_unused_id_claims(
         &self,
         proposer: &Proposer,
         mut claims: Vec<IdEntry<IdPresence>>,
@@ -215,16 +217,16 @@ impl ShardRouter {
         });
         let unused = unused.await?;
         let deadline = Instant::now() + ID_RELEASE_TIMEOUT;
-        self.require_orphaned(&unused, deadline).await?;
+        self.require_orphaned_id_records(&unused, deadline).await?;
         let releases: Vec<_> =
             unused.iter().map(|claim| claim.with_code(ForwardingRecordChange::Release)).collect();
-        self.change_records(releases, deadline).await.map(drop)
+        self.change_forwarding_records(releases, deadline).await.map(drop)
     }
 }
 
 /// Keeps the number of an unavailable shard in the message, because a response to a peer has no field for it.
 fn name_other_shard(error: ServeError) -> ServeError {
-    if error.is_unavailable() {
+    if error.is_outcome_unknown() {
         ServeError::Unavailable(format!("cannot claim a new id: {error}"))
     } else {
         error

@@ -9,7 +9,7 @@ use crate::shard::caller::Caller;
 use crate::shard::id_entries::{
     self, CHANGE_FORWARDING_RECORDS, ForwardingRecordChange, IdEntry, IdListing, IdPresence,
 };
-use crate::shard::new_ids::{OwningCustomer, home_slot};
+use crate::shard::new_ids::{OwningCustomer, home_slot_of_id};
 use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_raft::GroupId;
@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 impl Directory {
     /// Returns whether all nodes support forwarding records.
-    pub(crate) fn forwards_ids(&self) -> bool {
+    pub(crate) fn supports_forwarding_records(&self) -> bool {
         Behaviour::new(self.behaviour).forwards_ids_from_home_slots()
     }
 
@@ -31,7 +31,7 @@ impl Directory {
 
     /// Returns the shard that serves an id's home slot. The cluster must be initialised.
     pub(crate) fn home_shard_of(&self, id: u128) -> GroupId {
-        self.shard_of_slot(home_slot(id)).unwrap_or(GroupId(1))
+        self.shard_of_slot(home_slot_of_id(id)).unwrap_or(GroupId(1))
     }
 
     /// Returns whether a shard served the slots that this directory assigns to it when it produced a listing.
@@ -41,14 +41,14 @@ impl Directory {
     }
 }
 
-fn malformed_response() -> ServeError {
+fn malformed_response_error() -> ServeError {
     ServeError::Unavailable("malformed response from a shard".to_owned())
 }
 
 impl ShardRouter {
     /// Applies changes on their home shards, with one command for each shard. Returns the resulting presence
     /// of each id, in any order.
-    pub(super) async fn change_records(
+    pub(super) async fn change_forwarding_records(
         &self,
         changes: Vec<IdEntry<ForwardingRecordChange>>,
         deadline: Instant,
@@ -69,7 +69,7 @@ impl ShardRouter {
         }
         let mut results = Vec::new();
         for response in try_join_all(commands).await? {
-            results.extend(id_entries::decode::<IdPresence>(&response).ok_or_else(malformed_response)?);
+            results.extend(id_entries::decode::<IdPresence>(&response).ok_or_else(malformed_response_error)?);
         }
         Ok(results)
     }
@@ -97,6 +97,6 @@ impl ShardRouter {
         deadline: Instant,
     ) -> Result<IdListing, ServeError> {
         let response = self.request_from_leader(group, &PeerRequest::Read(query), deadline).await?;
-        IdListing::decode(&response.bytes).ok_or_else(malformed_response)
+        IdListing::decode(&response.bytes).ok_or_else(malformed_response_error)
     }
 }

@@ -2,7 +2,7 @@
 //! sender.
 
 use super::ShardRouter;
-use super::read_authorisation::{AuthorisedRead, is_read};
+use super::read_authorisation::{AuthorisedRead, can_return_customer_data};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::log_time;
@@ -31,7 +31,7 @@ impl ShardRouter {
     }
 
     /// Returns the last connection error for a peer.
-    pub(crate) fn last_error(&self, node: NodeId) -> Option<String> {
+    pub(crate) fn last_connection_error(&self, node: NodeId) -> Option<String> {
         self.links.peer_versions().last_error(node)
     }
 
@@ -47,7 +47,7 @@ impl ShardRouter {
 
     /// Returns an error if so many of a group's replicas reject this node that the rest cannot form a quorum,
     /// so that retrying is pointless.
-    pub(super) fn quorum_rejection(&self, group: GroupId) -> Option<ServeError> {
+    pub(super) fn quorum_rejection_error(&self, group: GroupId) -> Option<ServeError> {
         let directory = self.directory();
         let replicas = if group == GroupId::DIRECTORY {
             &directory.keepers
@@ -65,36 +65,40 @@ impl ShardRouter {
         let hosted = directory.shards.iter().find(|shard| shard.holders.contains(&node.0));
         let Some(shard) = hosted else { return true };
         let peer_request = PeerRequest::Submit(PackedCommand { kind: PULSE, body: Bytes::new() });
-        let response = self.request_node(node, GroupId(shard.group), &peer_request).await;
+        let response = self.send_to_node(node, GroupId(shard.group), &peer_request).await;
         !matches!(response, Err(ServeError::DiskFull(_)))
     }
 
     /// Returns whether a node's replica of a shard is running and promptly catches up with the leader.
     pub(crate) async fn is_caught_up(&self, node: NodeId, group: GroupId) -> bool {
-        self.request_node(node, group, &PeerRequest::FollowerRead(ShardQuery::BusinessDate)).await.is_ok()
+        self.send_to_node(node, group, &PeerRequest::FollowerRead(ShardQuery::BusinessDate)).await.is_ok()
     }
 
     /// Encodes a request for a peer, with the latest log time known to this node.
     pub(crate) fn encode_request(&self, peer_request: &PeerRequest) -> Bytes {
-        self.encode_request_for(peer_request, 0)
+        self.encode_request_for_protocol(peer_request, 0)
     }
 
     /// Encodes a request in the same way for a peer that uses `protocol`.
-    pub(super) fn encode_request_for(&self, peer_request: &PeerRequest, protocol: u16) -> Bytes {
+    pub(super) fn encode_request_for_protocol(&self, peer_request: &PeerRequest, protocol: u16) -> Bytes {
         peer_request
             .encode_for_protocol(protocol, self.uses_log_time().then(|| self.clocks.log_time().latest()))
     }
 
-    async fn serve_peer(&self, group: GroupId, peer_request: PeerRequest) -> Result<Bytes, ServeError> {
+    async fn serve_peer_request(
+        &self,
+        group: GroupId,
+        peer_request: PeerRequest,
+    ) -> Result<Bytes, ServeError> {
         if group == GroupId::DIRECTORY {
-            self.serve_directory(peer_request).await.map_err(ServeError::from)
+            self.serve_directory_request(peer_request).await.map_err(ServeError::from)
         } else {
             self.serve_locally(group, peer_request).await
         }
     }
 
     /// Serves a client's read for a peer, and checks it against the shard's grants.
-    async fn serve_read(
+    async fn serve_authorised_read(
         &self,
         group: GroupId,
         read: Option<AuthorisedRead>,
@@ -104,9 +108,9 @@ impl ShardRouter {
         let response = if let PeerRequest::Customers(request) = peer_request {
             self.serve_customers(group, request).await?
         } else {
-            self.serve_peer(group, peer_request).await?
+            self.serve_peer_request(group, peer_request).await?
         };
-        self.check_read(group, read).await?;
+        self.check_read_against_grants(group, read).await?;
         Ok(response)
     }
 
@@ -139,7 +143,7 @@ impl ShardRouter {
 
     /// Decodes a peer's response to such a request, and merges its log time.
     pub(super) fn decode_response(&self, response: Bytes) -> Result<Bytes, ServeError> {
-        let (log_time, response) = peer_request::take_time(response);
+        let (log_time, response) = peer_request::split_log_time(response);
         self.clocks.log_time().observe(log_time.unwrap_or_default());
         peer_request::decode_response(response)
     }
@@ -169,7 +173,7 @@ impl ForwardHandler for ShardRouter {
     ) -> Pin<Box<dyn Future<Output = Result<Bytes, ForwardHandlerError>> + Send>> {
         let router = self.clone();
         Box::pin(async move {
-            let (log_time, request) = peer_request::take_time(request);
+            let (log_time, request) = peer_request::split_log_time(request);
             router.clocks.log_time().observe(log_time.unwrap_or_default());
             let local_protocol = router.links.peer_versions().release().protocol;
             let peer_request = if peer_request::is_decodable_by(local_protocol, &request) {
@@ -188,13 +192,20 @@ impl ForwardHandler for ShardRouter {
                 {
                     Err(ServeError::Busy)
                 }
-                Ok(PeerRequest::Texts(peer_request)) => router.serve_texts(peer_request).await,
+                Ok(PeerRequest::Texts(peer_request)) => router.serve_texts_request(peer_request).await,
                 Ok(PeerRequest::Console(peer_request)) => {
                     Box::pin(router.serve_peer_console_request(&peer_request)).await
                 }
                 Ok(PeerRequest::Customers(peer_request)) => router.serve_customers(group, peer_request).await,
-                Ok(PeerRequest::OnBehalfOf(context, peer_request)) if is_read(&peer_request) => {
-                    Box::pin(router.serve_read(group, AuthorisedRead::parse(&context), *peer_request)).await
+                Ok(PeerRequest::OnBehalfOf(context, peer_request))
+                    if can_return_customer_data(&peer_request) =>
+                {
+                    Box::pin(router.serve_authorised_read(
+                        group,
+                        AuthorisedRead::parse(&context),
+                        *peer_request,
+                    ))
+                    .await
                 }
                 Ok(PeerRequest::OnBehalfOf(caller_context, peer_request)) => {
                     match reauthorise_peer_caller(&router.directory(), &caller_context, &peer_request) {
@@ -203,16 +214,19 @@ impl ForwardHandler for ShardRouter {
                                 caller_context.caller,
                                 caller_context.grants_version,
                             ));
-                            Box::pin(Arc::new(caller).run_in_scope(router.serve_peer(group, *peer_request)))
-                                .await
+                            Box::pin(
+                                Arc::new(caller)
+                                    .run_in_scope(router.serve_peer_request(group, *peer_request)),
+                            )
+                            .await
                         }
                         Err(error) => Err(error),
                     }
                 }
-                Ok(peer_request) => router.serve_peer(group, peer_request).await,
+                Ok(peer_request) => router.serve_peer_request(group, peer_request).await,
             };
             let log_time = log_time.map(|_| router.clocks.log_time().latest());
-            Ok(peer_request::encode_response_at(log_time, &response))
+            Ok(peer_request::encode_response_with_log_time(log_time, &response))
         })
     }
 }

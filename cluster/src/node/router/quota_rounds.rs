@@ -27,7 +27,7 @@ const QUOTA_ROUNDS_MAX: u32 = 6;
 const QUOTA_ROUND_BACKOFF: Duration = Duration::from_millis(3);
 
 /// Returns the demands if a response asks for larger quotas.
-fn unmet_demands(response: &[u8]) -> Option<Vec<QuotaDemand>> {
+fn parse_unmet_quota_demands(response: &[u8]) -> Option<Vec<QuotaDemand>> {
     serde_json::from_slice(response.strip_prefix(&[NEEDS_QUOTA_RESPONSE_TAG])?).ok()
 }
 
@@ -42,13 +42,13 @@ impl ShardRouter {
             return self.submit_claiming_ids(proposer, command).await;
         }
         let response = self.submit_claiming_ids(proposer, command.clone()).await?;
-        match unmet_demands(&response) {
+        match parse_unmet_quota_demands(&response) {
             None => Ok(response),
-            Some(demands) => Box::pin(self.submit_with_rounds(proposer, command, demands)).await,
+            Some(demands) => Box::pin(self.submit_with_quota_rounds(proposer, command, demands)).await,
         }
     }
 
-    async fn submit_with_rounds(
+    async fn submit_with_quota_rounds(
         &self,
         proposer: &Proposer,
         command: PackedCommand,
@@ -64,10 +64,12 @@ impl ShardRouter {
         };
         for attempt in 0..QUOTA_ROUNDS_MAX {
             for demand in &demands {
-                Arc::new(Caller::cluster_internal()).run_in_scope(self.run_round(group, demand)).await?;
+                Arc::new(Caller::cluster_internal())
+                    .run_in_scope(self.run_quota_round(group, demand))
+                    .await?;
             }
             let response = self.submit_claiming_ids(proposer, command.clone()).await?;
-            let Some(unmet) = unmet_demands(&response) else { return Ok(response) };
+            let Some(unmet) = parse_unmet_quota_demands(&response) else { return Ok(response) };
             demands = unmet;
             // Competing shards wait for different times.
             tokio::time::sleep(QUOTA_ROUND_BACKOFF * ((1 + (group.0 + attempt) % 8) << attempt)).await;
@@ -76,7 +78,7 @@ impl ShardRouter {
     }
 
     /// Runs one round. It has no effect on this shard's quota if another round supersedes it.
-    async fn run_round(&self, local: GroupId, demand: &QuotaDemand) -> Result<(), ServeError> {
+    async fn run_quota_round(&self, local: GroupId, demand: &QuotaDemand) -> Result<(), ServeError> {
         let (directory, deadline) = (self.directory(), Instant::now() + QUOTA_ROUND_TIMEOUT);
         // Reading first also keeps the quotas of healthy shards intact while another shard is down.
         let read = QuotaCommand { product: demand.product, ballot: 0, grant: None };
@@ -123,7 +125,7 @@ impl ShardRouter {
         let body = Bytes::from(serde_json::to_vec(&command).expect("a quota command always serialises"));
         let request = PeerRequest::Submit(PackedCommand { kind: lending_quotas::QUOTA_COMMAND_KIND, body });
         let response = self.request_from_leader(group, &request, deadline).await.map_err(|error| {
-            if error.is_unavailable() {
+            if error.is_outcome_unknown() {
                 ServeError::Unavailable(format!("cannot check the limits of the loan product: {error}"))
             } else {
                 error

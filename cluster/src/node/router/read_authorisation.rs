@@ -29,7 +29,7 @@ pub(super) struct AuthorisedRead {
 }
 
 /// Returns whether a request can return customer data.
-pub(super) fn is_read(request: &PeerRequest) -> bool {
+pub(super) fn can_return_customer_data(request: &PeerRequest) -> bool {
     matches!(
         request,
         PeerRequest::Read(_)
@@ -76,7 +76,7 @@ impl AuthorisedRead {
 impl ShardRouter {
     /// Returns the client's read that a request of the current task is part of, if shards must check it.
     pub(super) fn authorised_read(&self, request: &PeerRequest) -> Option<AuthorisedRead> {
-        if !is_read(request) {
+        if !can_return_customer_data(request) {
             return None;
         }
         let caller = Caller::current().filter(|caller| !caller.is_approved)?;
@@ -93,7 +93,11 @@ impl ShardRouter {
     }
 
     /// Checks a read that this node's replica has just served, so its grants are at least as new as the data.
-    pub(super) async fn check_read(&self, group: GroupId, read: AuthorisedRead) -> Result<(), ServeError> {
+    pub(super) async fn check_read_against_grants(
+        &self,
+        group: GroupId,
+        read: AuthorisedRead,
+    ) -> Result<(), ServeError> {
         let Some(proposer) = self.proposer(group) else { return Ok(()) };
         proposer
             .group()
@@ -143,7 +147,7 @@ mod tests {
         else {
             panic!("the request has no caller")
         };
-        assert!(is_read(&inner));
+        assert!(can_return_customer_data(&inner));
         assert_eq!(AuthorisedRead::parse(&context), Some(reader));
     }
 }

@@ -19,7 +19,7 @@ const STALE_READ_SYNC_TTL: Duration = Duration::from_secs(1);
 const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Waits until this replica has applied the leader's index, given the response to [`PeerRequest::ReadIndex`].
-async fn catch_up<M: StateMachine>(
+async fn wait_for_read_index<M: StateMachine>(
     group: &ReplicationGroup<M>,
     response: &[u8],
     timeout: Duration,
@@ -34,12 +34,15 @@ async fn catch_up<M: StateMachine>(
 
 impl ShardRouter {
     /// Performs a linearizable read of the cluster directory.
-    pub(crate) async fn latest_directory(&self, deadline: Instant) -> Result<Arc<Directory>, ServeError> {
-        let response = self.request_directory(&PeerRequest::ReadIndex, deadline).await?;
+    pub(crate) async fn read_latest_directory(
+        &self,
+        deadline: Instant,
+    ) -> Result<Arc<Directory>, ServeError> {
+        let response = self.request_from_directory_leader(&PeerRequest::ReadIndex, deadline).await?;
         let group = self.directory_group().ok_or_else(|| {
             ServeError::Unavailable("the cluster directory is not running on this node".to_owned())
         })?;
-        catch_up(&group, &response, deadline.saturating_duration_since(Instant::now())).await?;
+        wait_for_read_index(&group, &response, deadline.saturating_duration_since(Instant::now())).await?;
         Ok(self.directory())
     }
 
@@ -52,12 +55,17 @@ impl ShardRouter {
     ) -> Result<(), ServeError> {
         let deadline = Instant::now() + timeout;
         if group == GroupId::DIRECTORY {
-            return self.latest_directory(deadline).await.map(drop);
+            return self.read_latest_directory(deadline).await.map(drop);
         }
         let proposer =
             self.proposer(group).ok_or_else(|| ServeError::Unavailable("it is not open yet".to_owned()))?;
         let response = self.request_from_leader(group, &PeerRequest::ReadIndex, deadline).await?;
-        catch_up(proposer.group(), &response.bytes, deadline.saturating_duration_since(Instant::now())).await
+        wait_for_read_index(
+            proposer.group(),
+            &response.bytes,
+            deadline.saturating_duration_since(Instant::now()),
+        )
+        .await
     }
 
     /// Reads from any replica of a shard, trying this node first. Returns the response and an upper bound on
@@ -72,7 +80,7 @@ impl ShardRouter {
         let mut attempt = 0_usize;
         loop {
             let target = self.next_replica(group, &mut attempt);
-            let pending = tokio::time::timeout_at(deadline, self.request_node(target, group, &request));
+            let pending = tokio::time::timeout_at(deadline, self.send_to_node(target, group, &request));
             let error = match pending.await {
                 Ok(Ok(mut response)) if response.len() >= 8 => {
                     let age = response.get_u64_le();
@@ -144,7 +152,7 @@ impl ShardRouter {
     /// Returns an instant and a duration such that this replica has every write acknowledged that long before
     /// the instant. Synchronises with the leader unless it did so recently. Without a leader, it uses the
     /// last synchronisation or else the ledger's latest timestamp.
-    pub(super) async fn last_synced(
+    pub(super) async fn sync_and_bound_staleness(
         &self,
         group: GroupId,
         proposer: &Proposer,
@@ -154,7 +162,7 @@ impl ShardRouter {
             return Ok((synced_at, Duration::ZERO));
         }
         let started = Instant::now();
-        match self.catch_up(group, proposer).await {
+        match self.catch_up_with_leader(group, proposer).await {
             Ok(()) => {
                 self.last_synced.lock().unwrap_or_else(PoisonError::into_inner).insert(group, started);
                 Ok((started, Duration::ZERO))
@@ -176,9 +184,13 @@ impl ShardRouter {
     }
 
     /// Waits until this replica has caught up with the leader's current state.
-    pub(super) async fn catch_up(&self, group: GroupId, proposer: &Proposer) -> Result<(), ServeError> {
+    pub(super) async fn catch_up_with_leader(
+        &self,
+        group: GroupId,
+        proposer: &Proposer,
+    ) -> Result<(), ServeError> {
         let response =
             self.request_from_leader(group, &PeerRequest::ReadIndex, Instant::now() + SYNC_TIMEOUT).await?;
-        catch_up(proposer.group(), &response.bytes, SYNC_TIMEOUT).await
+        wait_for_read_index(proposer.group(), &response.bytes, SYNC_TIMEOUT).await
     }
 }

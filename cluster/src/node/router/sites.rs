@@ -37,14 +37,14 @@ impl ShardRouter {
         let checks = directory
             .shards
             .iter()
-            .map(|shard| self.rejects_writes(GroupId(shard.group), &shard.holders, deadline));
+            .map(|shard| self.all_replicas_reject_writes(GroupId(shard.group), &shard.holders, deadline));
         join_all(checks).await.into_iter().all(|rejects| rejects)
     }
 
     /// The leader and every other reachable replica must reject an empty write.
-    async fn rejects_writes(&self, group: GroupId, holders: &[u64], deadline: Instant) -> bool {
+    async fn all_replicas_reject_writes(&self, group: GroupId, holders: &[u64], deadline: Instant) -> bool {
         let probe = PeerRequest::CrossShard(Bytes::new());
-        let probes = holders.iter().map(|node| self.request_node(NodeId(*node), group, &probe));
+        let probes = holders.iter().map(|node| self.send_to_node(NodeId(*node), group, &probe));
         let Ok(responses) = tokio::time::timeout_at(deadline, join_all(probes)).await else { return false };
         let mut fenced = Vec::new();
         for (node, response) in holders.iter().zip(responses) {

@@ -36,17 +36,15 @@ impl ShardRouter {
         local_group: GroupId,
         ids: &[OwnedId],
     ) -> Result<(), ServeError> {
-        let (queries, deadline) = (id_queries(ids), Instant::now() + ID_UNIQUENESS_CHECK_TIMEOUT);
+        let (queries, deadline) = (build_id_queries(ids), Instant::now() + ID_UNIQUENESS_CHECK_TIMEOUT);
         loop {
             let directory = self.directory();
             let others = directory.shards.iter().filter(|shard| shard.group != local_group.0);
             let mut checks = Vec::new();
             for other in others {
-                checks.extend(
-                    queries
-                        .iter()
-                        .map(|query| self.is_free(local_group, GroupId(other.group), query, deadline)),
-                );
+                checks.extend(queries.iter().map(|query| {
+                    self.are_ids_free_on_shard(local_group, GroupId(other.group), query, deadline)
+                }));
             }
             let are_free = try_join_all(checks).await?;
             if !are_free.contains(&false) && self.directory().shards.len() == directory.shards.len() {
@@ -60,7 +58,7 @@ impl ShardRouter {
     }
 
     /// Returns `false` if this shard should wait for the other one.
-    async fn is_free(
+    async fn are_ids_free_on_shard(
         &self,
         local_group: GroupId,
         other: GroupId,
@@ -77,7 +75,7 @@ impl ShardRouter {
 }
 
 /// Builds one query for each kind of id present.
-fn id_queries(ids: &[OwnedId]) -> Vec<PeerRequest> {
+fn build_id_queries(ids: &[OwnedId]) -> Vec<PeerRequest> {
     let mut by_kind: BTreeMap<IdKind, wire::Ids> = BTreeMap::new();
     for object in ids {
         by_kind.entry(object.kind).or_default().ids.push(records::halves(object.id).unwrap_or_default());

@@ -134,7 +134,7 @@ impl FenceWatch {
                 reason = fence.rejection_message(),
                 "site is fenced: this node has stopped serving clients"
             );
-            self.site_state().set_fence(fence);
+            self.site_state().set_archive_fence(fence);
         }
     }
 
@@ -158,7 +158,7 @@ impl FenceWatch {
             }
             if directory.fence.is_some() {
                 let since = *fenced_since.get_or_insert_with(Instant::now);
-                if self.site_state().stopped_at() == 0 && since.elapsed() > FENCE_SETTLE_DELAY {
+                if self.site_state().last_change_log_time() == 0 && since.elapsed() > FENCE_SETTLE_DELAY {
                     self.record_stop_time().await;
                 }
             }

@@ -120,7 +120,7 @@ impl StandbyReplicator {
 
     /// Runs until the node stops.
     pub(crate) async fn run(mut self) {
-        let mut changes = self.router.directory_changes();
+        let mut changes = self.router.subscribe_to_directory();
         loop {
             let directory = changes.borrow_and_update().clone();
             let leads = self.router.directory_group().is_some_and(|group| group.status().is_leader);
@@ -141,7 +141,7 @@ impl StandbyReplicator {
                 }
             }
             let delay = if error.is_empty() { REPLICATION_ROUND_INTERVAL } else { RETRY_DELAY };
-            self.site_state().set_error(error);
+            self.site_state().set_replication_error(error);
             let is_accepted = directory.standby.as_ref().is_some_and(|standby| standby.accepts_data_loss);
             let data_loss = self.obstacle.as_ref().or(self.promotion_blocked.as_ref());
             self.site_state().set_data_loss(data_loss.filter(|_| !is_accepted).cloned().unwrap_or_default());
@@ -174,7 +174,8 @@ impl StandbyReplicator {
         }
         let (is_promoted, term) = (standby.promoted_at.is_some(), directory.term + 1);
         // A previous leader has already started the final step of the failover.
-        if is_promoted && self.shard_positions(directory).await?.values().any(|(position, _)| *position == 0)
+        if is_promoted
+            && self.fetch_shard_positions(directory).await?.values().any(|(position, _)| *position == 0)
         {
             self.fence_other_site(&disk, cluster, standby, term).await?;
             let stopped_at = self.read_primary_stop_time(&disk, cluster).await;
@@ -196,7 +197,7 @@ impl StandbyReplicator {
         let read = self.read_round(&disk, standby, directory).await;
         if let Some(copy) = self.next_copy.take()
             && self.logs.get(&copy.parent).is_some_and(|parent| {
-                parent.last_released() > copy.at || standby.places.get(&copy.parent) == Some(&copy.at)
+                parent.last_released_index() > copy.at || standby.places.get(&copy.parent) == Some(&copy.at)
             })
         {
             self.logs.clear();
@@ -215,13 +216,13 @@ impl StandbyReplicator {
             false
         };
         if is_promoted || self.awaited_split.is_some() {
-            self.consider_takeover((disk, cluster), standby, directory, entered).await?;
+            self.take_over_if_allowed((disk, cluster), standby, directory, entered).await?;
         }
         read.map(drop)
     }
 
     /// Takes over if the promotion allows it. `entered` says whether this round has applied entries.
-    async fn consider_takeover(
+    async fn take_over_if_allowed(
         &mut self,
         (disk, cluster): (Arc<dyn Disk>, u128),
         standby: &Standby,
@@ -332,7 +333,7 @@ impl StandbyReplicator {
     }
 
     /// Returns each shard's position in the replicated log and the end of its feed.
-    async fn shard_positions(
+    async fn fetch_shard_positions(
         &self,
         directory: &Directory,
     ) -> Result<BTreeMap<u32, (u64, String)>, StandbyError> {
@@ -365,7 +366,7 @@ impl StandbyReplicator {
         (self.next_copy, self.awaited_split) = (None, None);
         let read = move || {
             for log in logs.values_mut() {
-                log.read_new(&*disk)?;
+                log.read_new_entries(&*disk)?;
             }
             let splits = SplitConstraints::from_logs(&directory, &logs, abandoned);
             let complete = |(group, log): (&u32, &ArchivedLogReader)| {
@@ -443,7 +444,7 @@ impl StandbyReplicator {
         let shards = standby.places.keys().copied().filter(|group| *group != 0);
         let appends = shards.map(async |group| {
             let part = round.parts.get(&group).map_or(&[][..], Vec::as_slice);
-            let expected = self.logs.get(&group).map_or(0, ArchivedLogReader::last_released);
+            let expected = self.logs.get(&group).map_or(0, ArchivedLogReader::last_released_index);
             let mut position = 0;
             for chunk in split_into_chunks(part) {
                 (position, _) = self.append(group, chunk).await?;
@@ -455,12 +456,12 @@ impl StandbyReplicator {
         });
         let shard_positions = try_join_all(appends).await?.into_iter().collect();
         let part = round.parts.get(&0).map_or(&[][..], Vec::as_slice);
-        self.change_directory(part, (round.until, shard_positions), standby).await
+        self.apply_directory_entries(part, (round.until, shard_positions), standby).await
     }
 
     /// Updates the cluster directory. This comes last, so its replicated time implies that all shards have
     /// reached it.
-    async fn change_directory(
+    async fn apply_directory_entries(
         &self,
         part: &[CommittedEntry],
         (until, shard_positions): (u64, BTreeMap<u32, u64>),
@@ -514,7 +515,7 @@ impl StandbyReplicator {
         directory: &Directory,
         stopped_at: Option<u64>,
     ) -> Result<(), StandbyError> {
-        let shard_positions = self.shard_positions(directory).await?;
+        let shard_positions = self.fetch_shard_positions(directory).await?;
         for (group, (position, _)) in &shard_positions {
             if *position != 0 && standby.places.get(group) != Some(position) {
                 return Err(StandbyError::ShardAhead { group: *group });

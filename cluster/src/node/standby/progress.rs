@@ -56,7 +56,7 @@ pub(super) async fn poll_standby_reports(
     loop {
         let disk = archive.clone();
         let reports = executor.run_blocking(move || read_progress_reports(&*disk, cluster)).await;
-        router.sites().set_standbys(reports.unwrap_or_default());
+        router.sites().set_standby_reports(reports.unwrap_or_default());
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

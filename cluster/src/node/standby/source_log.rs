@@ -62,7 +62,7 @@ impl ArchivedLogReader {
     }
 
     /// Returns the index of the last released entry.
-    pub(super) fn last_released(&self) -> u64 {
+    pub(super) fn last_released_index(&self) -> u64 {
         self.next - 1 - self.buffered.len() as u64
     }
 
@@ -100,7 +100,7 @@ impl ArchivedLogReader {
     }
 
     /// Reads newly arrived entries.
-    pub(super) fn read_new(&mut self, disk: &dyn Disk) -> Result<(), ArchiveError> {
+    pub(super) fn read_new_entries(&mut self, disk: &dyn Disk) -> Result<(), ArchiveError> {
         // Read the progress marker before the files, so that it does not cover files that arrive in between.
         let reached = ArchivePosition::read(disk, self.owner)?;
         self.blocked = None;
@@ -248,13 +248,16 @@ mod tests {
     fn entries_are_released_by_time_and_late_files_are_awaited() {
         let disk = MemoryDisk::new();
         let mut log = ArchivedLogReader::starting_after(SAMPLE_LOG_OWNER, 4, 20);
-        log.read_new(&disk).unwrap();
-        assert_eq!((log.complete_until(), log.last_released(), log.has_archived_files(&disk)), (0, 4, false));
+        log.read_new_entries(&disk).unwrap();
+        assert_eq!(
+            (log.complete_until(), log.last_released_index(), log.has_archived_files(&disk)),
+            (0, 4, false)
+        );
         write_file(&disk, 3, &[10, 20, 30, 45, 40, 50]);
         write_file(&disk, 12, &[90]);
-        log.read_new(&disk).unwrap();
+        log.read_new_entries(&disk).unwrap();
         assert_eq!(
-            (log.complete_until(), entry_indexes(&log.take_entries_until(40)), log.last_released()),
+            (log.complete_until(), entry_indexes(&log.take_entries_until(40)), log.last_released_index()),
             (50, vec![5], 5)
         );
         assert!(log.has_archived_files(&disk));
@@ -264,16 +267,16 @@ mod tests {
             (vec![], vec![6, 7])
         );
         ArchivePosition { next: 12, time: 80 }.write(&disk, SAMPLE_LOG_OWNER, 1).unwrap();
-        log.read_new(&disk).unwrap();
+        log.read_new_entries(&disk).unwrap();
         assert_eq!(
             (log.complete_until(), log.missing_entry_index()),
             (50, Some(9)),
             "entries 9 to 11 have not arrived"
         );
         write_file(&disk, 9, &[60, 70, 75]);
-        log.read_new(&disk).unwrap();
+        log.read_new_entries(&disk).unwrap();
         assert_eq!(
-            (log.complete_until(), entry_indexes(&log.take_entries_until(89)), log.last_released()),
+            (log.complete_until(), entry_indexes(&log.take_entries_until(89)), log.last_released_index()),
             (90, vec![8, 9, 10, 11], 11)
         );
         assert_eq!(log.missing_entry_index(), None);
@@ -285,13 +288,13 @@ mod tests {
         let mut log = ArchivedLogReader::starting_after(SAMPLE_LOG_OWNER, 4, 20);
         write_file(&disk, 5, &[30]);
         ArchivePosition { next: 8, time: 60 }.write(&disk, SAMPLE_LOG_OWNER, 1).unwrap();
-        log.read_new(&disk).unwrap();
+        log.read_new_entries(&disk).unwrap();
         assert_eq!(
             (log.missing_entry_index(), log.gap_before_later_file(), log.newest_log_time()),
             (Some(6), None, 60)
         );
         write_file(&disk, 7, &[50]);
-        log.read_new(&disk).unwrap();
+        log.read_new_entries(&disk).unwrap();
         assert_eq!(log.gap_before_later_file(), Some(6));
     }
 
@@ -303,11 +306,11 @@ mod tests {
         write_file(&disk, 6, &[40]);
         let path = range_file_path(SAMPLE_LOG_OWNER, &LogRange { first: 6, last: 6, time: 0, bytes: 0 });
         assert!(disk.flip_bit(&path, 100, 1));
-        log.read_new(&disk).unwrap();
+        log.read_new_entries(&disk).unwrap();
         assert!(log.blocked_reason().is_some());
         assert_eq!((log.complete_until(), entry_indexes(&log.take_entries_until(99))), (30, vec![5]));
         assert!(disk.flip_bit(&path, 100, 1));
-        log.read_new(&disk).unwrap();
+        log.read_new_entries(&disk).unwrap();
         assert_eq!((log.blocked_reason(), log.complete_until()), (None, 40));
     }
 
@@ -319,7 +322,7 @@ mod tests {
         write_file(&disk, 3, &[10, 25]);
         write_file(&disk, 5, &[30]);
         ArchivePosition { next: 6, time: 60 }.write(&disk, SAMPLE_LOG_OWNER, 1).unwrap();
-        log.read_new(&disk).unwrap();
+        log.read_new_entries(&disk).unwrap();
         assert!(log.blocked_reason().is_some());
         assert_eq!((log.complete_until(), entry_indexes(&log.take_entries_until(99))), (0, vec![]));
     }

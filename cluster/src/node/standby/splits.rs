@@ -34,7 +34,7 @@ impl SplitConstraints {
     ) -> Self {
         let mut outlook = Self::default();
         let (Some(standby), Some(log)) = (&directory.standby, logs.get(&0)) else { return outlook };
-        let (undecided, mut behaviour) = (directory.undecided_split(), directory.behaviour);
+        let (undecided, mut behaviour) = (directory.undecided_split_shard(), directory.behaviour);
         outlook.awaited = undecided.filter(|_| undecided != abandoned);
         for (time, entry) in log.buffered_entries() {
             let Some(Ok(change)) = entry.entry_batch().map(|batch| DirectoryChange::decode(&batch.body))
@@ -46,7 +46,7 @@ impl SplitConstraints {
                 Some(SplitEvent::Requested) if !Behaviour::new(behaviour).balances_replicas() => {
                     outlook.block_at_time(time.saturating_sub(1), SplitObstacle::BeforeUpgrade);
                 }
-                Some(SplitEvent::Release { group, .. }) if group >= directory.next_shard() => {
+                Some(SplitEvent::Release { group, .. }) if group >= directory.next_shard_number() => {
                     outlook.limit_to_time(time.max(standby.reached + 1));
                 }
                 Some(SplitEvent::Copied(copy)) => {

@@ -29,7 +29,7 @@ impl SiteState {
         self.archive_fence.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn set_fence(&self, fence: SiteFence) {
+    pub(super) fn set_archive_fence(&self, fence: SiteFence) {
         *self.archive_fence.lock().unwrap_or_else(PoisonError::into_inner) = Some(fence);
     }
 
@@ -38,11 +38,11 @@ impl SiteState {
         self.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn set_error(&self, error: String) {
+    pub(super) fn set_replication_error(&self, error: String) {
         *self.error.lock().unwrap_or_else(PoisonError::into_inner) = error;
     }
 
-    pub(super) fn data_loss(&self) -> String {
+    pub(super) fn data_loss_reason(&self) -> String {
         self.data_loss.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -54,7 +54,7 @@ impl SiteState {
         self.standbys.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn set_standbys(&self, standbys: Vec<StandbyProgressReport>) {
+    pub(super) fn set_standby_reports(&self, standbys: Vec<StandbyProgressReport>) {
         *self.standbys.lock().unwrap_or_else(PoisonError::into_inner) = standbys;
     }
 
@@ -63,7 +63,7 @@ impl SiteState {
     }
 
     /// See [`fence`].
-    pub(crate) fn stopped_at(&self) -> u64 {
+    pub(crate) fn last_change_log_time(&self) -> u64 {
         self.stopped_at.load(Ordering::Relaxed)
     }
 }

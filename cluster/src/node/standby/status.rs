@@ -16,7 +16,7 @@ impl NodeContext {
             fault: self.router.sites().replication_error(),
             is_taking_over: standby.promoted_at.is_some(),
             reached: standby.reached,
-            data_loss: self.router.sites().data_loss(),
+            data_loss: self.router.sites().data_loss_reason(),
         })
     }
 
@@ -47,7 +47,7 @@ impl NodeContext {
         Some(wire::FenceStatus {
             site: fence.site,
             term: fence.term,
-            stopped_at: self.router.sites().stopped_at(),
+            stopped_at: self.router.sites().last_change_log_time(),
             is_confirmed: self.router.sites().is_fence_confirmed(),
         })
     }

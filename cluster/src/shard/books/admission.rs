@@ -2,9 +2,9 @@
 //! customer that the other shard serves or is about to serve. The caller gets `Busy` and retries, by which
 //! time the cluster directory has published the new routing to every node.
 
-use super::{ShardLedger, invalid_entry};
+use super::{ShardLedger, invalid_entry_error};
 use crate::shard::cross_shard_transfer::steps::{self, LegEnd, kind};
-use crate::shard::error::StepError;
+use crate::shard::error::CommandRecordsError;
 use crate::shard::slot_ownership::SlotOwnership;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::clearing::{Step, step_id};
@@ -16,7 +16,7 @@ use fen_book::{Account, AccountId, AccountOpening, ChainEnd, LimitChange, Transf
 use std::io;
 
 /// The complete response to a command that must be sent to another shard.
-pub const WRONG_SHARD: &[u8] = &[0xff];
+pub const WRONG_SHARD_RESPONSE: &[u8] = &[0xff];
 
 /// Admission checks for a shard that may hold another shard's customers.
 struct SlotGuard<'a> {
@@ -32,7 +32,7 @@ impl ShardLedger {
             return Ok(false);
         }
         let guard = SlotGuard { ledger: self, slot_ownership };
-        guard.serves_all_customers(number, body).map_err(invalid_entry)
+        guard.serves_all_customers(number, body).map_err(invalid_entry_error)
     }
 }
 
@@ -43,14 +43,14 @@ fn is_paid_from_suspense(event: &Transfer) -> bool {
 }
 
 impl SlotGuard<'_> {
-    fn serves_all_customers(&self, number: u16, body: &[u8]) -> Result<bool, StepError> {
+    fn serves_all_customers(&self, number: u16, body: &[u8]) -> Result<bool, CommandRecordsError> {
         Ok(match number {
             book::CREATE_ACCOUNTS => steps::borrow_aligned_records::<Account>(body)?
                 .iter()
-                .all(|account| self.admits_opening(account.id)),
+                .all(|account| self.admits_account_opening(account.id)),
             book::OPEN_ACCOUNTS => {
                 steps::borrow_aligned_records::<AccountOpening>(body)?.iter().all(|opening| {
-                    self.admits_opening(opening.account.id)
+                    self.admits_account_opening(opening.account.id)
                         && self.slot_ownership.accepts_writes(opening.contra_account_id)
                 })
             }
@@ -103,7 +103,7 @@ impl SlotGuard<'_> {
     fn admits_agreement(&self, order: &AgreementOrder) -> bool {
         let AgreementAction::Receivable(claim) = &order.act else {
             // The new shard's copy must not miss a change to a guarantor's account or to a cover policy.
-            let is_splitting = order.act.microfinance().is_some() && self.slot_ownership.leaving.is_some();
+            let is_splitting = order.act.as_microfinance().is_some() && self.slot_ownership.leaving.is_some();
             return !is_splitting && self.slot_ownership.accepts_writes(order.account_id);
         };
         // A command need not specify the claim's debtor.
@@ -119,7 +119,7 @@ impl SlotGuard<'_> {
 
     /// Returns whether an account may be opened. The new shard's copy of the ledger must not miss any of the
     /// bank's own accounts.
-    fn admits_opening(&self, account: AccountId) -> bool {
+    fn admits_account_opening(&self, account: AccountId) -> bool {
         self.slot_ownership.accepts_writes(account)
             && (home(account) != Home::Everywhere || self.slot_ownership.leaving.is_none())
     }

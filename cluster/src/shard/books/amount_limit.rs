@@ -28,12 +28,15 @@ impl ShardLedger {
 
     /// Lowers the amounts of balancing transfers to the limit. Their amount is only an upper bound, and
     /// usually the largest possible one.
-    pub(super) fn limit_balancing<'a>(&self, events: &'a [Transfer]) -> io::Result<Cow<'a, [Transfer]>> {
+    pub(super) fn cap_balancing_amounts<'a>(
+        &self,
+        events: &'a [Transfer],
+    ) -> io::Result<Cow<'a, [Transfer]>> {
         let balancing = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
         let mut limited = Cow::Borrowed(events);
         for (index, event) in events.iter().enumerate() {
             if event.flags.intersects(balancing)
-                && event.flags.contains(steps::CROSS_SHARD)
+                && event.flags.contains(steps::CROSS_SHARD_FLAG)
                 && self.exceeds_clearing_limit(event.amount)
                 // The retry of a transfer that predates the limit must still match it.
                 && self.existing_amount(event)?.is_none_or(|amount| amount <= CROSS_SHARD_AMOUNT_MAX)

@@ -1,6 +1,6 @@
 //! Applies commands to a shard's customer records, and restricts the records to the slots that it serves.
 
-use super::{ShardLedger, WRONG_SHARD, invalid_entry};
+use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
 use crate::shard::customer_records::{CustomerRecords, RecordsCommand, VERSION_CONFLICT_RESPONSE};
 use bytes::Bytes;
 use fen_book::home::{Slot, Slots};
@@ -8,7 +8,7 @@ use std::io;
 
 /// A shard's customer records at one log position.
 #[derive(Clone)]
-pub(crate) struct CustomerView {
+pub(crate) struct CustomerRecordsView {
     pub(crate) records: CustomerRecords,
     /// Whether the shard's behaviour version allows commands on the records.
     pub(crate) accepts_commands: bool,
@@ -16,7 +16,7 @@ pub(crate) struct CustomerView {
     served: Option<Box<Slots>>,
 }
 
-impl CustomerView {
+impl CustomerRecordsView {
     pub(crate) fn serves_slot(&self, slot: Slot) -> bool {
         self.served.as_ref().is_none_or(|served| served.has(slot))
     }
@@ -29,23 +29,23 @@ impl ShardLedger {
         Self { customer_records, ..self }
     }
 
-    pub(crate) fn customer_view(&self) -> CustomerView {
+    pub(crate) fn customer_records_view(&self) -> CustomerRecordsView {
         let served = self.slot_ownership.as_ref().map(|ownership| {
             Box::new(if ownership.shard == self.number { ownership.served } else { Slots::NONE })
         });
         let accepts_commands = self.shard.book().behaviour().logs_customer_records();
-        CustomerView { records: self.customer_records.clone(), accepts_commands, served }
+        CustomerRecordsView { records: self.customer_records.clone(), accepts_commands, served }
     }
 
     pub(super) fn apply_customer_command(&mut self, body: &[u8]) -> io::Result<Bytes> {
         let command =
-            RecordsCommand::decode(body).ok_or_else(|| invalid_entry("malformed customer command"))?;
+            RecordsCommand::decode(body).ok_or_else(|| invalid_entry_error("malformed customer command"))?;
         let owns_all = self.slot_ownership.as_ref().is_none_or(|ownership| {
             ownership.shard == self.number
                 && command.writes.iter().all(|write| ownership.accepts_writes_in_slot(write.id.slot()))
         });
         if !owns_all || !self.shard.book().behaviour().logs_customer_records() {
-            return Ok(Bytes::from_static(WRONG_SHARD));
+            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
         }
         Ok(if self.customer_records.apply(command) {
             Bytes::new()

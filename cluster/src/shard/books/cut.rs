@@ -2,11 +2,11 @@
 //! of other shards' transfers. See `gateway/snapshot_read.rs`.
 
 use super::ShardLedger;
-use crate::peer_request::cut::{CutPart, CutRequest, InFlightTransfer};
+use crate::peer_request::cut::{CutRequest, InFlightTransfer, ShardStateAtCut};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_api::records::{self, halves, wide};
 use fen_api::{reports, wire};
-use fen_book::clearing::{Step, as_submitted, is_clearing, step_id};
+use fen_book::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
 use fen_book::home::{Home, home};
 use fen_book::{Account, AccountId, Amount, Transfer, TransferFlags, TransferId};
 use fen_ledger::LedgerTotals;
@@ -28,7 +28,7 @@ pub(crate) enum CutContent {
 
 impl ShardLedger {
     /// Returns the current state as a part of a cut, or `None` if the shard does not serve the expected slots.
-    pub(crate) fn cut_part(&self, request: &CutRequest, content: CutContent) -> Option<CutPart> {
+    pub(crate) fn state_at_cut(&self, request: &CutRequest, content: CutContent) -> Option<ShardStateAtCut> {
         if let Some(ownership) = &self.slot_ownership {
             let slot_count: u32 = ownership.served.as_bytes().iter().map(|byte| byte.count_ones()).sum();
             if ownership.shard != self.number || slot_count != request.slot_count {
@@ -41,7 +41,7 @@ impl ShardLedger {
             content != CutContent::Accounts || requested.contains(&open.transfer.debit_account_id)
         };
         let in_flight = self.cross_shard_transfers.due_after(0).map(|(_, open)| open).filter(is_read);
-        let in_flight: Vec<InFlightTransfer> = in_flight.map(|open| self.payer_side(open)).collect();
+        let in_flight: Vec<InFlightTransfer> = in_flight.map(|open| self.with_payer_amounts(open)).collect();
         let payers: BTreeSet<u128> = in_flight.iter().map(|transfer| wide(transfer.payer)).collect();
         let mut listed = Vec::new();
         let is_summed = |account: &Account| {
@@ -51,7 +51,11 @@ impl ShardLedger {
             }
             !is_listed
         };
-        let mut part = CutPart { clock: self.shard.book().clock().get(), in_flight, ..CutPart::default() };
+        let mut part = ShardStateAtCut {
+            clock: self.shard.book().clock().get(),
+            in_flight,
+            ..ShardStateAtCut::default()
+        };
         match content {
             CutContent::Lines => {
                 let balance: TrialBalance = self.served_accounts().filter(is_summed).collect();
@@ -68,7 +72,7 @@ impl ShardLedger {
     }
 
     /// Returns a transfer with the amounts that it currently adds to the payer's debits.
-    fn payer_side(&self, open: &CrossShardTransfer) -> InFlightTransfer {
+    fn with_payer_amounts(&self, open: &CrossShardTransfer) -> InFlightTransfer {
         let transfer = &open.transfer;
         let hold = self.shard.book().pendings().get(transfer.id);
         InFlightTransfer {
@@ -86,7 +90,11 @@ impl ShardLedger {
     ///
     /// # Errors
     /// Returns an error if the history cannot be read.
-    pub(crate) fn payee_side(&self, transfer: &InFlightTransfer, clock: u64) -> io::Result<InFlightTransfer> {
+    pub(crate) fn with_payee_amounts(
+        &self,
+        transfer: &InFlightTransfer,
+        clock: u64,
+    ) -> io::Result<InFlightTransfer> {
         let with = |pending: Amount, posted: Amount| InFlightTransfer {
             pending: halves(pending.get()),
             posted: halves(posted.get()),
@@ -100,7 +108,7 @@ impl ShardLedger {
                 && is_clearing(record.debit_account_id)
                 && record.credit_account_id.get() == wide(transfer.payee)
                 && (!transfer.has_one_record
-                    || as_submitted(record).debit_account_id.get() == wide(transfer.payer))
+                    || to_submitted_transfer(record).debit_account_id.get() == wide(transfer.payer))
         };
         let leg_id = if transfer.has_one_record { id } else { step_id(id, Step::Leg) };
         let Some(leg) = self.find_transfer_record(leg_id)?.filter(is_leg) else {
@@ -109,7 +117,7 @@ impl ShardLedger {
         if !leg.flags.contains(TransferFlags::PENDING) {
             return Ok(with(Amount::ZERO, leg.amount));
         }
-        Ok(match self.leg_end(id, leg_id)?.filter(|end| end.timestamp.get() <= clock) {
+        Ok(match self.find_leg_post_or_void(id, leg_id)?.filter(|end| end.timestamp.get() <= clock) {
             None => with(leg.amount, Amount::ZERO),
             Some(end) if end.flags.contains(TransferFlags::POST_PENDING_TRANSFER) => {
                 with(Amount::ZERO, end.amount)
@@ -119,7 +127,7 @@ impl ShardLedger {
     }
 
     /// Returns the post or void of a pending leg. It has the first derived id that was free.
-    fn leg_end(&self, transfer: TransferId, leg: TransferId) -> io::Result<Option<Transfer>> {
+    fn find_leg_post_or_void(&self, transfer: TransferId, leg: TransferId) -> io::Result<Option<Transfer>> {
         let mut id = transfer;
         loop {
             id = step_id(id, Step::LegEnd);

@@ -12,13 +12,13 @@
 pub(crate) mod preview;
 mod rule_changes;
 
-use super::{ShardLedger, WRONG_SHARD, invalid_entry};
+use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
 use crate::command_subjects::{
     CommandAuthoriser, CommandFacts, LedgerAndProduct, MovedAmount, OrderDetails, ReservationDetails,
-    amount_of_order, classify_loan_event, moved_by_agreements, moved_by_ends, moved_by_orders,
-    moved_by_records, owning_customer_id,
+    amount_of_loan_event, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
+    amounts_moved_by_loan_events, amounts_moved_by_records, classify_loan_event, owning_customer_id,
 };
-use crate::shard::cross_shard_transfer::steps::{self, LEDGER_INITIATED, kind};
+use crate::shard::cross_shard_transfer::steps::{self, LEDGER_INITIATED_FLAG, kind};
 use bytes::Bytes;
 use fen_access::allowed_sums::DailyLimitCommand;
 use fen_access::day_sums::DailyTotalKind;
@@ -126,7 +126,7 @@ impl ShardLedger {
 
     /// Sets the caller of the subsequent commands.
     pub(super) fn apply_caller(&mut self, body: &[u8]) -> io::Result<()> {
-        self.caller = CallerEntry::decode(body).map_err(invalid_entry)?;
+        self.caller = CallerEntry::decode(body).map_err(invalid_entry_error)?;
         let name = &self.caller.name;
         self.shard.set_caller(name);
         // Usually this is the previous caller, with an empty one between log entries.
@@ -138,9 +138,9 @@ impl ShardLedger {
 
     /// Applies a grants update from the log and records it in history.
     pub(super) fn apply_grants(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
-        let update: GrantsUpdate = serde_json::from_slice(body).map_err(invalid_entry)?;
+        let update: GrantsUpdate = serde_json::from_slice(body).map_err(invalid_entry_error)?;
         if self.grants.apply(self.number, update) {
-            self.shard.record_grants(std::str::from_utf8(body).map_err(invalid_entry)?);
+            self.shard.record_grants(std::str::from_utf8(body).map_err(invalid_entry_error)?);
             // Counts this as a command, so that ledgers at the same command count are identical.
             self.timestamp_and_apply(proposed_time, &Command::Pulse)?;
         }
@@ -149,19 +149,19 @@ impl ShardLedger {
 
     /// Adjusts a user's daily total across all shards: allows a further amount, or returns an unused one.
     pub(super) fn apply_daily_total(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
-        let order: DailyLimitCommand = serde_json::from_slice(body).map_err(invalid_entry)?;
-        let day = self.totals_day(proposed_time);
+        let order: DailyLimitCommand = serde_json::from_slice(body).map_err(invalid_entry_error)?;
+        let day = self.day_for_daily_totals(proposed_time);
         let reply = self.grants.apply_sum_command(day, order);
         // Counts this as a command, so that ledgers at the same command count are identical.
         self.timestamp_and_apply(proposed_time, &Command::Pulse)?;
-        Ok(Bytes::from(serde_json::to_vec(&reply).map_err(invalid_entry)?))
+        Ok(Bytes::from(serde_json::to_vec(&reply).map_err(invalid_entry_error)?))
     }
 
     /// Returns the details that a gateway needs to authorise loan events, as far as this shard knows them.
     pub(crate) fn loan_order_details(&self, orders: &[LoanOrder]) -> Vec<OrderDetails> {
         let details = |order: &LoanOrder| {
             let (ledger, product) = self.loan_ledger_and_product(order, classify_loan_event(&order.act).1);
-            let amount = amount_of_order(order, self).get();
+            let amount = amount_of_loan_event(order, self).get();
             OrderDetails { ledger, product: product.to_string(), amount: amount.to_string() }
         };
         orders.iter().map(details).collect()
@@ -173,14 +173,14 @@ impl ShardLedger {
     }
 
     /// Returns the response to a command that its callers are not authorised for, or `None` if they are.
-    pub(super) fn check_access(&self, number: u16, body: &[u8]) -> io::Result<Option<Bytes>> {
+    pub(super) fn access_denial_response(&self, number: u16, body: &[u8]) -> io::Result<Option<Bytes>> {
         let anonymous = RequesterAndApprover::default();
         let callers = if self.caller.name.is_empty() { &anonymous } else { &self.parsed_caller.1 };
-        self.check_access_of((callers, self.caller.grants_version), number, body)
+        self.access_denial_response_for((callers, self.caller.grants_version), number, body)
     }
 
-    /// Like [`ShardLedger::check_access`], for the given callers and the grants version that admitted them.
-    fn check_access_of(
+    /// Like [`ShardLedger::access_denial_response`], for the given callers and the grants version that admitted them.
+    fn access_denial_response_for(
         &self,
         (callers, grants_version): (&RequesterAndApprover, u32),
         number: u16,
@@ -193,7 +193,7 @@ impl ShardLedger {
         if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::GrantsOfGateway) {
             return Ok(None);
         }
-        let retry = || Some(Bytes::from_static(WRONG_SHARD));
+        let retry = || Some(Bytes::from_static(WRONG_SHARD_RESPONSE));
         Ok(match self.authorize_command(callers, number, body)? {
             Some(_) if !self.grants.is_current_for(self.number) => retry(),
             None | Some(Ok(())) => None,
@@ -210,11 +210,11 @@ impl ShardLedger {
         number: u16,
         body: &[u8],
     ) -> io::Result<Option<Result<(), AccessDenial>>> {
-        let records = |authoriser: CommandAuthoriser<'_>| authoriser.check_records(number, body);
+        let records = |authoriser: CommandAuthoriser<'_>| authoriser.authorise_records(number, body);
         if number == kind::RESERVE_ON_SOURCE {
-            let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry)?;
+            let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
             // Payments ordered by a book are made by the cluster itself.
-            let is_ordered = events.iter().all(|event| event.flags.contains(LEDGER_INITIATED));
+            let is_ordered = events.iter().all(|event| event.flags.contains(LEDGER_INITIATED_FLAG));
             return Ok((!is_ordered).then(|| self.authorize_with_check(callers, records)));
         }
         if number > kind::RESERVE_ON_SOURCE {
@@ -235,7 +235,7 @@ impl ShardLedger {
                 Ok(LoanCommand::DayEnd { .. } | LoanCommand::PutProduct(_)) | Err(_) => None,
             });
         }
-        Ok(match Command::of_log(number, body).map_err(invalid_entry)? {
+        Ok(match Command::of_log(number, body).map_err(invalid_entry_error)? {
             Command::CreateAccounts(_)
             | Command::CreateTransfers(_)
             | Command::CreateTransfersWithBalances(_)
@@ -244,13 +244,13 @@ impl ShardLedger {
             | Command::EndChains(_) => Some(self.authorize_with_check(callers, records)),
             Command::Agreements(command) => match AgreementCommand::decode(command) {
                 // Gateways never accept a settlement or a security message from a client.
-                Ok(AgreementCommand::Orders(orders)) if orders.iter().all(is_settlement) => None,
+                Ok(AgreementCommand::Orders(orders)) if orders.iter().all(is_receivable_settlement) => None,
                 Ok(AgreementCommand::Orders(orders)) => Some(
-                    self.authorize_with_check(callers, |authoriser| authoriser.check_agreements(&orders)),
+                    self.authorize_with_check(callers, |authoriser| authoriser.authorise_agreements(&orders)),
                 ),
                 Ok(AgreementCommand::Lend(loans)) => Some(self.authorize_with_check(callers, |authoriser| {
                     let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
-                    authoriser.check_agreements(&decisions)?;
+                    authoriser.authorise_agreements(&decisions)?;
                     let orders: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
                     authoriser.check_loan_events(&orders)
                 })),
@@ -279,7 +279,7 @@ impl ShardLedger {
 
     /// Returns the day to which daily totals apply: the business date or, before there is one, the date of
     /// the log time as advanced by the leader's clock.
-    pub(crate) fn totals_day(&self, proposed: u64) -> i32 {
+    pub(crate) fn day_for_daily_totals(&self, proposed: u64) -> i32 {
         let book = self.shard.book();
         let time = || book.clock().get().max(proposed);
         let by_clock = || i32::try_from(time() / NANOSECONDS_PER_DAY).unwrap_or(i32::MAX);
@@ -300,13 +300,13 @@ impl ShardLedger {
         match number {
             book::LOANS if has_daily_limit => {
                 if let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(body) {
-                    usage_of.moved = index_amounts_by_event(moved_by_orders(&orders, self));
+                    usage_of.moved = index_amounts_by_event(amounts_moved_by_loan_events(&orders, self));
                 }
             }
             book::AGREEMENTS => match AgreementCommand::decode(body) {
                 Ok(AgreementCommand::Orders(orders)) => {
                     usage_of.moved = if has_daily_limit {
-                        index_amounts_by_event(moved_by_agreements(&orders, self))
+                        index_amounts_by_event(amounts_moved_by_agreements(&orders, self))
                     } else {
                         Vec::new()
                     };
@@ -315,7 +315,7 @@ impl ShardLedger {
                 }
                 Ok(AgreementCommand::Lend(loans)) if has_daily_limit => {
                     let orders: Vec<LoanOrder> = loans.into_iter().map(|loan| loan.order).collect();
-                    usage_of.moved = index_amounts_by_event(moved_by_orders(&orders, self));
+                    usage_of.moved = index_amounts_by_event(amounts_moved_by_loan_events(&orders, self));
                 }
                 Ok(AgreementCommand::Lend(_) | AgreementCommand::PutProduct(_)) | Err(_) => {}
             },
@@ -325,9 +325,9 @@ impl ShardLedger {
             | book::OPEN_ACCOUNTS
                 if has_daily_limit =>
             {
-                usage_of.moved = index_amounts_by_event(moved_by_records(number, body, self));
+                usage_of.moved = index_amounts_by_event(amounts_moved_by_records(number, body, self));
             }
-            book::END_CHAINS if has_daily_limit => usage_of.moved = moved_by_ends(body, self),
+            book::END_CHAINS if has_daily_limit => usage_of.moved = amounts_moved_by_chain_ends(body, self),
             _moves_nothing => {}
         }
         usage_of
@@ -344,7 +344,7 @@ impl ShardLedger {
             .permission_table()
             .get(principal)
             .is_some_and(|permissions| permissions.has_permission(Permission::Lend));
-        let had_none = self.record_of_customer(order.account_id).is_none();
+        let had_none = self.customer_record_of_account(order.account_id).is_none();
         Some((customer, !can_lend && (had_none || self.grants.is_limited_by_teller(customer))))
     }
 
@@ -359,7 +359,8 @@ impl ShardLedger {
             return;
         }
         let Some(person) = self.grants.accountable_person(&self.parsed_caller.1).cloned() else { return };
-        let (day, done) = (self.totals_day(self.proposed_time), applied_events(number, response));
+        let (day, done) =
+            (self.day_for_daily_totals(self.proposed_time), newly_applied_flags(number, response));
         for (index, (ledger, kind, amount)) in usage_of.moved {
             if done.get(index) == Some(&true) {
                 self.grants.moved_mut().add(&person, day, (ledger, kind), amount);
@@ -367,7 +368,7 @@ impl ShardLedger {
         }
     }
 
-    fn record_of_customer(&self, account: AccountId) -> Option<CustomerRecord> {
+    fn customer_record_of_account(&self, account: AccountId) -> Option<CustomerRecord> {
         let (_, customer) = self.shard.book().agreed_on(account)?;
         customer.map(|customer| customer.record)
     }
@@ -380,7 +381,7 @@ impl ShardLedger {
         }
         match number {
             kind::RESERVE_ON_SOURCE | book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES => {
-                for event in steps::borrow_aligned_records::<Transfer>(body).map_err(invalid_entry)? {
+                for event in steps::borrow_aligned_records::<Transfer>(body).map_err(invalid_entry_error)? {
                     if self.cross_shard_transfers.get(event.id).is_none()
                         && self.find_transfer_record(event.id)?.is_none()
                     {
@@ -401,7 +402,7 @@ impl ShardLedger {
 }
 
 /// Returns, for each event of a command, whether the response shows it as newly applied.
-fn applied_events(number: u16, response: &[u8]) -> Vec<bool> {
+fn newly_applied_flags(number: u16, response: &[u8]) -> Vec<bool> {
     let is_created = |name: &str| name == "created";
     match number {
         kind::RESERVE_ON_SOURCE => {
@@ -527,7 +528,7 @@ impl CommandFacts for ShardLedger {
     }
 
     fn limits_changed(&self, account: AccountId, record: &CustomerRecord) -> Vec<LedgerCode> {
-        let existing = self.record_of_customer(account);
+        let existing = self.customer_record_of_account(account);
         let limits = |record: &CustomerRecord| (record.ledger, customer_limit_amounts(record));
         let is_limited =
             |record: &&CustomerRecord| customer_limit_amounts(record).iter().any(Option::is_some);
@@ -538,15 +539,15 @@ impl CommandFacts for ShardLedger {
     }
 
     fn relaxes_restrictions(&self, account: AccountId, record: &CustomerRecord) -> bool {
-        self.record_of_customer(account)
+        self.customer_record_of_account(account)
             .is_some_and(|existing| relaxes_customer_restrictions(&existing, record))
             && !self.grants.is_limited_by_teller(owning_customer_id(account))
     }
 
     fn relaxes_rule(&self, account: AccountId, rule: &SpendingRule) -> bool {
-        let today = self.totals_day(self.proposed_time);
+        let today = self.day_for_daily_totals(self.proposed_time);
         let current = self.shard.book().agreed_on(account);
-        current.is_some_and(|(current, _)| rule_changes::is_relaxed(&current, rule, today))
+        current.is_some_and(|(current, _)| rule_changes::relaxes_spending_rule(&current, rule, today))
     }
 
     fn unheld_funds(&self, account: AccountId) -> Option<u128> {
@@ -574,7 +575,7 @@ impl CommandFacts for ShardLedger {
     }
 
     fn moved_today(&self, principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
-        let day = self.totals_day(self.proposed_time);
+        let day = self.day_for_daily_totals(self.proposed_time);
         self.grants.unapproved_daily_totals().total_for(
             self.grants.person_behind(principal),
             day,
@@ -599,9 +600,9 @@ fn customer_limit_amounts(record: &CustomerRecord) -> [Option<Amount>; 4] {
 }
 
 /// Returns whether a command reports the outcome of a receivable payment.
-fn is_settlement(order: &AgreementOrder) -> bool {
+fn is_receivable_settlement(order: &AgreementOrder) -> bool {
     matches!(&order.act, AgreementAction::Receivable(order) if matches!(order.act, ReceivableAction::Settle { .. }))
-        || order.act.microfinance().is_some_and(|action| action.message().is_some())
+        || order.act.as_microfinance().is_some_and(|action| action.message().is_some())
 }
 
 #[cfg(test)]

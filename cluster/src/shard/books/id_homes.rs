@@ -5,18 +5,18 @@
 //! against claims from other shards: a claim fails if the object exists, and a creation must be retried if
 //! another slot has claimed the id.
 
-use super::{ShardLedger, WRONG_SHARD, invalid_entry, split_command};
+use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error, split_command};
 use crate::shard::id_entries::{
     self, ADVANCE_BACKFILL_STAGE, BackfillStage, ForwardingRecordChange, IdEntry, IdListing, IdPresence,
     SingleByteEncoding,
 };
 use crate::shard::id_records::ForwardingRecords;
-use crate::shard::new_ids::{self, IdKind, OwnedId, OwningCustomer, home_slot};
+use crate::shard::new_ids::{self, IdKind, OwnedId, OwningCustomer, home_slot_of_id};
 use bytes::Bytes;
 use std::io;
 use zerocopy::IntoBytes;
 
-/// The number of objects of each kind in one page of [`ShardLedger::list_objects`].
+/// The number of objects of each kind in one page of [`ShardLedger::list_served_object_ids`].
 const OBJECTS_PER_PAGE: usize = 2_048;
 
 impl ShardLedger {
@@ -29,14 +29,14 @@ impl ShardLedger {
     }
 
     #[must_use]
-    pub(crate) fn with_id_records(self, id_records: ForwardingRecords) -> Self {
+    pub(crate) fn with_forwarding_records(self, id_records: ForwardingRecords) -> Self {
         Self { id_records, ..self }
     }
 
     /// Returns whether this shard may change the record of an id, given that the cluster directory names it as
     /// the id's home.
     fn accepts_home_writes(&self, id: u128) -> bool {
-        self.slot_ownership().is_none_or(|ownership| ownership.accepts_writes_in_slot(home_slot(id)))
+        self.slot_ownership().is_none_or(|ownership| ownership.accepts_writes_in_slot(home_slot_of_id(id)))
     }
 
     /// Returns whether this shard, as the id's home, can create the object without claiming the id first.
@@ -80,7 +80,7 @@ impl ShardLedger {
     }
 
     /// Returns one page of the objects that this shard serves.
-    pub(crate) fn list_objects(&self, page: usize) -> IdListing {
+    pub(crate) fn list_served_object_ids(&self, page: usize) -> IdListing {
         let start = page.saturating_mul(OBJECTS_PER_PAGE);
         let end = start.saturating_add(OBJECTS_PER_PAGE);
         let entries = self.served_object_ids(start, end).map(|object| IdEntry::new(object, IdPresence::Here));
@@ -99,13 +99,14 @@ impl ShardLedger {
     pub(super) fn apply_record_command(&mut self, number: u16, body: &[u8]) -> io::Result<Bytes> {
         if number == ADVANCE_BACKFILL_STAGE {
             let stage = body.first().copied().and_then(BackfillStage::from_number);
-            self.id_records.advance_backfill_stage(stage.ok_or_else(|| invalid_entry("unknown stage"))?);
+            self.id_records
+                .advance_backfill_stage(stage.ok_or_else(|| invalid_entry_error("unknown stage"))?);
             return Ok(Bytes::new());
         }
         let changes = id_entries::decode::<ForwardingRecordChange>(body);
-        let changes = changes.ok_or_else(|| invalid_entry("malformed forwarding record"))?;
+        let changes = changes.ok_or_else(|| invalid_entry_error("malformed forwarding record"))?;
         if !changes.iter().all(|change| self.accepts_home_writes(change.object.id)) {
-            return Ok(Bytes::from_static(WRONG_SHARD));
+            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
         }
         let mut results = Vec::with_capacity(changes.len());
         for change in &changes {
@@ -127,7 +128,7 @@ impl ShardLedger {
             return true;
         }
         new_ids::ids_created_by_command(number, body).iter().all(|object| {
-            let is_moving = leaving.is_some_and(|leaving| leaving.slots.has(home_slot(object.id)));
+            let is_moving = leaving.is_some_and(|leaving| leaving.slots.has(home_slot_of_id(object.id)));
             !(is_moving || self.id_records.conflicts_with(object))
                 || object.kind.is_known_to_book(book, object.id)
         })
@@ -144,7 +145,7 @@ impl ShardLedger {
             && self.shard.book().behaviour().forwards_ids_from_home_slots();
         if let Some(moving) = ownership.leaving.as_ref().filter(|_| is_release).map(|leaving| leaving.slots) {
             let is_separated = |object: &OwnedId| {
-                let home = home_slot(object.id);
+                let home = home_slot_of_id(object.id);
                 served.has(home)
                     && moving.has(home) != object.owner.slot().is_some_and(|slot| moving.has(slot))
             };

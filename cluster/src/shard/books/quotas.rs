@@ -1,6 +1,6 @@
 //! Keeps a shard's loans within its share of each product's limits; see `shard/lending_quotas.rs`.
 
-use super::{ShardLedger, WRONG_SHARD, invalid_entry};
+use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
 use crate::shard::kind;
 use crate::shard::lending_quotas::{
     LendingQuotas, NEEDS_QUOTA_RESPONSE_TAG, QuotaCommand, QuotaDemand, QuotaResponse,
@@ -16,7 +16,7 @@ use std::io;
 /// A draw can add more exposure than its amount, such as a financed fee, so its demand is this multiple.
 const QUOTA_DEMAND_FACTOR: u128 = 2;
 
-fn loan_events(number: u16, body: &[u8]) -> Vec<LoanOrder> {
+fn decode_loan_events(number: u16, body: &[u8]) -> Vec<LoanOrder> {
     if number == kind::LOANS
         && let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(body)
     {
@@ -42,14 +42,14 @@ impl ShardLedger {
     }
 
     pub(super) fn apply_quota_command(&mut self, body: &[u8]) -> io::Result<Bytes> {
-        let command: QuotaCommand = serde_json::from_slice(body).map_err(invalid_entry)?;
+        let command: QuotaCommand = serde_json::from_slice(body).map_err(invalid_entry_error)?;
         if !self.shard.book().behaviour().limits_products_across_shards() {
-            return Ok(Bytes::from_static(WRONG_SHARD));
+            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
         }
         let usage = self.shard.book().product_usage(command.product);
         let (is_accepted, ballot) = self.lending_quotas.apply(&command, usage);
         let response = QuotaResponse { is_accepted, ballot, usage, slots: self.served_slot_count() };
-        Ok(serde_json::to_vec(&response).map_err(invalid_entry)?.into())
+        Ok(serde_json::to_vec(&response).map_err(invalid_entry_error)?.into())
     }
 
     /// Returns the demand of a command for each product with limits.
@@ -62,7 +62,7 @@ impl ShardLedger {
             return Vec::new();
         }
         let mut demands: BTreeMap<ProductId, QuotaDemand> = BTreeMap::new();
-        for order in loan_events(number, body) {
+        for order in decode_loan_events(number, body) {
             let LoanAction::Disburse(opening) = &order.act else { continue };
             let (product, limits) = (opening.product_id, book.product_limits(opening.product_id));
             if limits == [None; 2] || book.loans().holds_event(order.id) {
@@ -92,7 +92,7 @@ impl ShardLedger {
         }
         let products: Vec<ProductId> = demands.iter().map(|demand| demand.product).collect();
         for product in &products {
-            self.shard.set_remote_usage(*product, self.lending_quotas.start_command(*product));
+            self.shard.set_remote_usage(*product, self.lending_quotas.begin_command_under_quota(*product));
         }
         Ok(products)
     }

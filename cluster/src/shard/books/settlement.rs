@@ -1,7 +1,7 @@
 //! The source shard's last steps of a cross-shard transfer: it posts or voids the reserved amount according to
 //! the target shard's decision, and removes completed transfers. See `cross_shard_transfer.rs`.
 
-use super::{ShardLedger, invalid_entry};
+use super::{ShardLedger, invalid_entry_error};
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use crate::shard::cross_shard_transfer::tracker::TransferMilestone;
@@ -22,7 +22,7 @@ impl ShardLedger {
         target_decisions: &[LegDecision],
     ) -> io::Result<Bytes> {
         let mut settles = Vec::new();
-        let mut decisions = SentDecisions::default();
+        let mut decisions = SingleRecordDecisions::default();
         let mut results = Vec::with_capacity(target_decisions.len());
         for (index, decision) in target_decisions.iter().enumerate() {
             if index.is_multiple_of(PREFETCHED_PAYMENTS_COUNT) {
@@ -38,8 +38,9 @@ impl ShardLedger {
                 ));
                 continue;
             };
-            let status =
-                decision.status().ok_or_else(|| invalid_entry("decision status from a later release"))?;
+            let status = decision
+                .status()
+                .ok_or_else(|| invalid_entry_error("decision status from a later release"))?;
             let result = PackedResult { timestamp: open.transfer.timestamp, status: status.number() };
             if open.has_one_record() {
                 let amount = if status == Status::Created { Ok(decision.amount) } else { Err(status) };
@@ -50,13 +51,13 @@ impl ShardLedger {
                 );
                 self.cross_shard_transfers.remove(decision.id);
             } else {
-                self.decide_hold(decision, status, open.is_reservation(), &mut settles)?;
+                self.apply_decision_to_hold(decision, status, open.is_reservation(), &mut settles)?;
                 self.settled.push((TransferMilestone::Decision, decision.id, result));
             }
             results.push((result, EventDisposition::Final));
         }
         self.settle_holds(proposal, settles)?;
-        self.settle_sent(proposal, &decisions, &mut results)?;
+        self.settle_single_record_payments(proposal, &decisions, &mut results)?;
         let mut response = BytesMut::with_capacity(target_decisions.len() * records::RESULT_BYTES);
         for (result, state) in results {
             steps::put_result(&mut response, result, state);
@@ -65,7 +66,7 @@ impl ShardLedger {
     }
 
     /// Applies a decision to a reservation that has its own record.
-    fn decide_hold(
+    fn apply_decision_to_hold(
         &mut self,
         decision: &LegDecision,
         status: Status,
@@ -81,7 +82,7 @@ impl ShardLedger {
         if is_pending {
             settles.push(build_settlement_transfer(decision, status));
         } else if status == Status::Created {
-            return Err(invalid_entry("an in-flight transfer without a timeout must remain reserved"));
+            return Err(invalid_entry_error("an in-flight transfer without a timeout must remain reserved"));
         }
         self.cross_shard_transfers.remove(decision.id);
         Ok(())
@@ -97,7 +98,7 @@ impl ShardLedger {
             // A reservation that expires at this exact time is released anyway.
             let expired = voids && outcome.status == Status::PendingTransferExpired;
             if outcome.status != Status::Created && !expired {
-                return Err(invalid_entry(format!(
+                return Err(invalid_entry_error(format!(
                     "cannot post or void a reservation against a clearing account: {}",
                     outcome.status
                 )));
@@ -108,10 +109,10 @@ impl ShardLedger {
 
     /// Settles single-record payments. Each record carries its original caller, and the client receives that
     /// record's timestamp.
-    fn settle_sent(
+    fn settle_single_record_payments(
         &mut self,
         proposal: u64,
-        decisions: &SentDecisions,
+        decisions: &SingleRecordDecisions,
         results: &mut [(PackedResult, EventDisposition)],
     ) -> io::Result<()> {
         let mut first = 0;
@@ -125,7 +126,7 @@ impl ShardLedger {
             for ((event, index), outcome) in events.iter().zip(&decisions.indexes[first..last]).zip(outcomes)
             {
                 if outcome.status != Status::Created {
-                    return Err(invalid_entry(format!(
+                    return Err(invalid_entry_error(format!(
                         "cannot apply the decision for a cross-shard payment: {}",
                         outcome.status
                     )));
@@ -143,7 +144,7 @@ impl ShardLedger {
     }
 
     /// Source shard: removes transfers that are complete.
-    pub(super) fn remove_completed(&mut self, ids: &[TransferId]) -> Bytes {
+    pub(super) fn remove_completed_transfers(&mut self, ids: &[TransferId]) -> Bytes {
         for id in ids {
             let stage = self.cross_shard_transfers.get(*id).map(CrossShardTransfer::stage);
             if matches!(stage, Some(CrossShardStage::Posting | CrossShardStage::Voiding)) {
@@ -159,13 +160,13 @@ impl ShardLedger {
 /// The targets' decisions on single-record payments: the events for the book, their callers, and the indexes
 /// of their results.
 #[derive(Default)]
-struct SentDecisions {
+struct SingleRecordDecisions {
     events: Vec<Transfer>,
     callers: Vec<u32>,
     indexes: Vec<usize>,
 }
 
-impl SentDecisions {
+impl SingleRecordDecisions {
     fn add(&mut self, index: usize, caller: u32, event: Transfer) {
         self.events.push(event);
         self.callers.push(caller);

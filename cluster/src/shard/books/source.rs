@@ -1,7 +1,7 @@
 //! The source shard's first step of a cross-shard transfer: it reserves the amount, or applies a client's post or
 //! void of such a reservation. `settlement.rs` applies the target shard's decision. See `cross_shard_transfer.rs`.
 
-use super::{ClearingAccounts, POST_OR_VOID_FLAGS, ShardLedger, invalid_entry};
+use super::{ClearingAccounts, POST_OR_VOID_FLAGS, ShardLedger, invalid_entry_error};
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use bytes::{Bytes, BytesMut};
@@ -52,7 +52,7 @@ impl ShardLedger {
         trust: CrossShardFlags,
     ) -> io::Result<Bytes> {
         let (unmarked, closed_payees) = self.take_closed_payees(events, trust);
-        let limited = self.limit_balancing(&unmarked)?;
+        let limited = self.cap_balancing_amounts(&unmarked)?;
         let events = &limited[..];
         let has_resolutions = events.iter().any(|event| event.flags.intersects(POST_OR_VOID_FLAGS));
         let mut created_in_batch = BTreeSet::new();
@@ -62,14 +62,14 @@ impl ShardLedger {
         let mut clearing = ClearingAccounts::default();
         let mut has_outgoing = false;
         for index in 0..events.len() {
-            let (step, record) = self.source_step(events, index, &created_in_batch, trust)?;
+            let (step, record) = self.plan_source_step(events, index, &created_in_batch, trust)?;
             if let (SourceStep::Send(_) | SourceStep::Reserve(_), Some(hold)) = (step, &record) {
                 has_outgoing |= matches!(step, SourceStep::Send(_));
                 clearing.add(hold.credit_account_id, hold.ledger);
                 if has_resolutions {
                     created_in_batch.insert(hold.id);
                 }
-                if self.has_rule(hold.debit_account_id) {
+                if self.has_spending_rule(hold.debit_account_id) {
                     let (code, account) =
                         (steps::payee_code_of(&events[index]), events[index].credit_account_id);
                     payees.insert(hold.id, RemotePayee { account, code });
@@ -86,7 +86,7 @@ impl ShardLedger {
                 .collect(),
             CrossShardFlags::Untrusted => BTreeSet::new(),
         };
-        self.open_clearing(proposal, &clearing)?;
+        self.open_missing_clearing_accounts(proposal, &clearing)?;
         if !payees.is_empty() {
             self.shard.set_remote_payees(payees);
         }
@@ -99,8 +99,8 @@ impl ShardLedger {
             self.shard.expect_client_posts();
             self.shard.expect_closed_payees(closed_payees);
         }
-        let outcomes = self.post_due(proposal, &records, due)?;
-        self.outgoing_results(events, &steps, records.iter().zip(outcomes))
+        let outcomes = self.post_with_claim_payments(proposal, &records, due)?;
+        self.record_outgoing_results(events, &steps, records.iter().zip(outcomes))
     }
 
     /// Removes the marks from the posts to closed payees, and returns the ids of those posts.
@@ -126,7 +126,7 @@ impl ShardLedger {
     }
 
     /// Builds the results of `out` and records the transfers that are now in flight.
-    fn outgoing_results<'a>(
+    fn record_outgoing_results<'a>(
         &mut self,
         events: &[Transfer],
         steps: &[SourceStep],
@@ -138,7 +138,7 @@ impl ShardLedger {
             let waiting_outcome =
                 Outcome { timestamp: self.shard.book().clock(), status: Status::PendingTransferNotFound };
             let mut next =
-                || outcomes.next().ok_or_else(|| invalid_entry("every event must have an outcome"));
+                || outcomes.next().ok_or_else(|| invalid_entry_error("every event must have an outcome"));
             let (outcome, state) = match step {
                 SourceStep::Wait(pending) if self.is_awaiting_decision(*pending) => {
                     (waiting_outcome, EventDisposition::RetryAfterDecision)
@@ -169,7 +169,7 @@ impl ShardLedger {
     }
 
     /// Determines the step for an event of `out` and the record for the book, before anything is posted.
-    fn source_step(
+    fn plan_source_step(
         &self,
         events: &[Transfer],
         index: usize,
@@ -180,7 +180,7 @@ impl ShardLedger {
         if trust == CrossShardFlags::Trusted
             && let Some((requested, target)) = steps::unmark_cross_shard(event)
         {
-            return self.first_step(event, &requested, target);
+            return self.plan_first_cross_shard_step(event, &requested, target);
         }
         let stripped = if trust == CrossShardFlags::Trusted {
             steps::without_ledger_initiated_flag(event)
@@ -240,7 +240,7 @@ impl ShardLedger {
     }
 
     /// Determines the first step of a cross-shard transfer.
-    fn first_step(
+    fn plan_first_cross_shard_step(
         &self,
         event: &Transfer,
         requested: &Transfer,
@@ -281,7 +281,7 @@ impl ShardLedger {
         book.purposes().get(book.accounts().slot_of(payer)?)?.rule.as_ref()
     }
 
-    fn has_rule(&self, payer: AccountId) -> bool {
+    fn has_spending_rule(&self, payer: AccountId) -> bool {
         self.spending_rule_of(payer).is_some()
     }
 
@@ -342,14 +342,15 @@ impl ShardLedger {
         outcome: Outcome<Status>,
     ) -> io::Result<(Outcome<Status>, EventDisposition)> {
         let (requested, _) = steps::unmark_cross_shard(event)
-            .ok_or_else(|| invalid_entry("a cross-shard payment must have a target"))?;
+            .ok_or_else(|| invalid_entry_error("a cross-shard payment must have a target"))?;
         if outcome.status == Status::Created {
             let balancing = TransferFlags::BALANCING_DEBIT;
             let reservation = Some(requested.id).filter(|_| requested.flags.contains(balancing));
             let reservation = reservation.and_then(|id| self.shard.book().pendings().get(id));
             let amount = reservation.map_or(requested.amount, |pending| pending.transfer.amount);
             let requested = Transfer { amount, timestamp: outcome.timestamp, ..requested };
-            self.cross_shard_transfers.insert(CrossShardTransfer::single_record(requested, target, caller));
+            self.cross_shard_transfers
+                .insert(CrossShardTransfer::new_single_record(requested, target, caller));
             return Ok((outcome, EventDisposition::InFlight));
         }
         if outcome.status == Status::Exists || outcome.status.means_id_is_used() {
@@ -403,12 +404,12 @@ impl ShardLedger {
         outcome: Outcome<Status>,
     ) -> io::Result<(Outcome<Status>, EventDisposition)> {
         let (requested, _) = steps::unmark_cross_shard(event)
-            .ok_or_else(|| invalid_entry("a cross-shard reservation must have a target"))?;
+            .ok_or_else(|| invalid_entry_error("a cross-shard reservation must have a target"))?;
         let requested = &requested;
         if outcome.status == Status::Created {
             let hold = self
                 .find_transfer_record(requested.id)?
-                .ok_or_else(|| invalid_entry("a reservation must have a record"))?;
+                .ok_or_else(|| invalid_entry_error("a reservation must have a record"))?;
             let (amount, timestamp) = (hold.amount, hold.timestamp);
             self.cross_shard_transfers.insert(CrossShardTransfer::new_reserved(
                 Transfer { amount, timestamp, ..*requested },
@@ -463,7 +464,7 @@ impl ShardLedger {
             let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
             let record = self
                 .find_transfer_record(end.id)?
-                .ok_or_else(|| invalid_entry("a post or void must have a record"))?;
+                .ok_or_else(|| invalid_entry_error("a post or void must have a record"))?;
             let stage = if posts { CrossShardStage::Posting } else { CrossShardStage::Voiding };
             let amount = if posts { record.amount } else { Amount::ZERO };
             self.cross_shard_transfers.advance_stage(end.pending_id, stage, amount);
@@ -486,7 +487,7 @@ impl ShardLedger {
             let is_hidden = is_open(id) || is_open(step_id(id, Step::Hold)) || self.is_payee_leg(id);
             if is_hidden { self.unused_pending_id(id) } else { id }
         };
-        let reply = match Command::decode(command_kind, body).map_err(invalid_entry)? {
+        let reply = match Command::decode(command_kind, body).map_err(invalid_entry_error)? {
             Command::CreateTransfersWithBalances(events) => {
                 let hide = |event: &Transfer| Transfer { pending_id: hidden(event.pending_id), ..*event };
                 let events: Vec<Transfer> = events.iter().map(hide).collect();
@@ -510,7 +511,7 @@ impl ShardLedger {
             | Command::Caller(_)
             | Command::Unreadable { .. }
             | Command::Pulse => {
-                return Err(invalid_entry("expected a command that posts or voids a reservation"));
+                return Err(invalid_entry_error("expected a command that posts or voids a reservation"));
             }
         };
         Ok(replies::pack(&reply))

@@ -11,7 +11,7 @@
 //! ```
 //! Each command is idempotent.
 
-use super::{ClearingAccounts, ShardLedger, invalid_entry};
+use super::{ClearingAccounts, ShardLedger, invalid_entry_error};
 use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
 use crate::shard::slot_ownership::{
     DepartingCustomers, ExcludedBalances, ReportingEpoch, ShardHistoryStart, SlotOwnership,
@@ -78,10 +78,10 @@ impl ShardLedger {
 
     pub(super) fn apply_split_command(&mut self, proposal: u64, number: u16, body: &[u8]) -> io::Result<()> {
         let command = SplitCommand::read_from_bytes(body)
-            .map_err(|_| invalid_entry("invalid size of a shard split command"))?;
+            .map_err(|_| invalid_entry_error("invalid size of a shard split command"))?;
         match number {
             kind::SPLIT_RELEASE_KIND => self.release_slots(proposal, &command),
-            kind::SPLIT_TAKE_OVER_KIND => self.take_over(proposal),
+            kind::SPLIT_TAKE_OVER_KIND => self.adopt_incoming_slots(proposal),
             kind::SPLIT_CLOSE_KIND => self.stop_serving_moved_customers(proposal, command.other),
             _resume => {
                 if let Some(slot_ownership) = &mut self.slot_ownership {
@@ -98,8 +98,11 @@ impl ShardLedger {
     pub(super) fn apply_slot_ownership(&mut self) {
         let Some(slot_ownership) = &self.slot_ownership else { return };
         // Nothing expires in a copy until it has taken over. Until then, the parent decides.
-        let deciding =
-            if slot_ownership.shard == self.number { slot_ownership.deciding_slots() } else { Slots::NONE };
+        let deciding = if slot_ownership.shard == self.number {
+            slot_ownership.slots_deciding_reservations()
+        } else {
+            Slots::NONE
+        };
         self.shard.serve(&slot_ownership.served, &deciding);
     }
 
@@ -113,7 +116,7 @@ impl ShardLedger {
         if slot_ownership.shard != self.number || slot_ownership.leaving.is_some() || is_already_released {
             return Ok(());
         }
-        self.carry_over(proposal, command)?;
+        self.convert_reservations_to_cross_shard(proposal, command)?;
         let leaving = Some(DepartingCustomers { to: command.other, slots: command.moving, is_closed: false });
         self.slot_ownership = Some(SlotOwnership { leaving, ..slot_ownership });
         self.apply_slot_ownership();
@@ -122,7 +125,11 @@ impl ShardLedger {
 
     /// Converts each reservation between a moving and a staying customer into the equivalent cross-shard
     /// reservation.
-    fn carry_over(&mut self, proposal: u64, command: &SplitCommand) -> io::Result<()> {
+    fn convert_reservations_to_cross_shard(
+        &mut self,
+        proposal: u64,
+        command: &SplitCommand,
+    ) -> io::Result<()> {
         let (pendings, accounts) = (self.shard.book().pendings(), self.shard.book().accounts());
         let is_between = |transfer: &Transfer| {
             let sides = [transfer.debit_account_id, transfer.credit_account_id];
@@ -149,7 +156,7 @@ impl ShardLedger {
         let mut releases: Vec<Transfer> = between.iter().map(release).collect();
         if self.shard.book().behaviour().avoids_step_id_collisions() {
             for release in &mut releases {
-                release.id = self.free_id(release.id, Step::Release)?;
+                release.id = self.find_unused_step_id(release.id, Step::Release)?;
             }
         }
         let released = self.post_carried_over(proposal, &releases, &BTreeMap::new())?;
@@ -164,12 +171,12 @@ impl ShardLedger {
             let (source, target) =
                 if moves { (command.other, self.number) } else { (self.number, command.other) };
             let account = clearing_account(source, target, transfer.ledger)
-                .ok_or_else(|| invalid_entry("no clearing account for this pair of shards"))?;
+                .ok_or_else(|| invalid_entry_error("no clearing account for this pair of shards"))?;
             clearing.add(account, transfer.ledger);
             let requested = Transfer {
                 id: step_id(transfer.id, Step::Hold),
                 flags: TransferFlags::PENDING.with(transfer.flags.only(CLOSING_FLAGS)),
-                timeout: self.time_left(*expires_at),
+                timeout: self.remaining_timeout(*expires_at),
                 timestamp: Timestamp::ZERO,
                 ..*transfer
             };
@@ -178,7 +185,7 @@ impl ShardLedger {
                 CrossShardTransfer::new_reserved(requested, target).with_source_shard(source),
             ));
         }
-        self.open_clearing(proposal, &clearing)?;
+        self.open_missing_clearing_accounts(proposal, &clearing)?;
         let holds: Vec<Transfer> = carried.iter().map(|(hold, _)| *hold).collect();
         let holds = self.post_carried_over(proposal, &holds, &counted_times)?;
         let held = carried.into_iter().zip(holds).filter(|(_, status)| *status == Status::Created);
@@ -198,7 +205,7 @@ impl ShardLedger {
             }
             let timestamp = self
                 .find_transfer_record(hold.id)?
-                .ok_or_else(|| invalid_entry("a reservation must have a record"))?
+                .ok_or_else(|| invalid_entry_error("a reservation must have a record"))?
                 .timestamp;
             self.cross_shard_transfers.insert(cross_shard.into_reserved(timestamp));
         }
@@ -240,20 +247,21 @@ impl ShardLedger {
 
     /// Returns the time until a reservation expires, rounded up to whole seconds. Zero means that it never
     /// expires.
-    fn time_left(&self, expires_at: Option<Timestamp>) -> TimeoutSeconds {
+    fn remaining_timeout(&self, expires_at: Option<Timestamp>) -> TimeoutSeconds {
         let clock = self.shard.book().clock().get();
         let remaining_ns = expires_at.map_or(0, |at| at.get().saturating_sub(clock).max(1));
         TimeoutSeconds::new(u32::try_from(remaining_ns.div_ceil(NANOSECONDS_PER_SECOND)).unwrap_or(u32::MAX))
     }
 
-    fn take_over(&mut self, proposal: u64) -> io::Result<()> {
+    fn adopt_incoming_slots(&mut self, proposal: u64) -> io::Result<()> {
         let Some(slot_ownership) =
             self.slot_ownership.clone().filter(|slot_ownership| slot_ownership.shard != self.number)
         else {
             return Ok(());
         };
         let incoming = slot_ownership.leaving.filter(|leaving| leaving.to == self.number);
-        let served = incoming.ok_or_else(|| invalid_entry("the copy was not made for this shard"))?.slots;
+        let served =
+            incoming.ok_or_else(|| invalid_entry_error("the copy was not made for this shard"))?.slots;
         self.drain_parent_funds(proposal, slot_ownership.shard)?;
         self.shard.split_loans(&served, Side::Child);
         let source = slot_ownership.shard;
@@ -265,7 +273,7 @@ impl ShardLedger {
         });
         self.shard.forget_sent(&dropped);
         self.burn_moved_ids(proposal, &contested)?;
-        let since = self.split_timestamp(proposal)?;
+        let since = self.allocate_split_timestamp(proposal)?;
         let book = self.shard.book();
         let shard_split = ShardHistoryStart {
             records: book.tail().next_number().get(),
@@ -286,7 +294,7 @@ impl ShardLedger {
     }
 
     /// Returns an unused timestamp that separates the events before the split from those after it.
-    fn split_timestamp(&mut self, proposal: u64) -> io::Result<u64> {
+    fn allocate_split_timestamp(&mut self, proposal: u64) -> io::Result<u64> {
         let next = self.shard.book().clock().get() + 1;
         self.timestamp_and_apply(proposal.max(next), &Command::Pulse)?;
         Ok(self.shard.book().clock().get())
@@ -322,20 +330,22 @@ impl ShardLedger {
                 clearing.add(other, account.ledger);
                 let id = TransferId::new(account.id.get() ^ u128::from(self.number) << 64);
                 events.push(Transfer {
-                    id: self.free_id(step_id(id, Step::Release), Step::Release)?,
+                    id: self.find_unused_step_id(step_id(id, Step::Release), Step::Release)?,
                     debit_account_id: sides.0,
                     credit_account_id: sides.1,
                     amount,
                     ledger: account.ledger,
-                    code: super::CLEARING_CODE,
+                    code: super::CLEARING_ACCOUNT_CODE,
                     ..Transfer::default()
                 });
             }
         }
-        self.open_clearing(proposal, &clearing)?;
+        self.open_missing_clearing_accounts(proposal, &clearing)?;
         for status in self.post_in_chunks(proposal, &events)? {
             if status != Status::Created {
-                return Err(invalid_entry(format!("cannot split one of the bank's own accounts: {status}")));
+                return Err(invalid_entry_error(format!(
+                    "cannot split one of the bank's own accounts: {status}"
+                )));
             }
         }
         Ok(())
@@ -349,7 +359,7 @@ impl ShardLedger {
         };
         let leaving = slot_ownership.leaving.clone().filter(|leaving| leaving.to == to && !leaving.is_closed);
         let Some(leaving) = leaving else { return Ok(()) };
-        let since = self.split_timestamp(proposal)?;
+        let since = self.allocate_split_timestamp(proposal)?;
         let served = slot_ownership.served.without(&leaving.slots);
         self.shard.split_loans(&leaving.slots, Side::Parent);
         let has_moved =

@@ -1,7 +1,7 @@
 //! The target shard's steps of a cross-shard transfer: it credits the money or rejects it permanently. See
 //! `cross_shard_transfer.rs`.
 
-use super::{ClearingAccounts, ShardLedger, invalid_entry};
+use super::{ClearingAccounts, ShardLedger, invalid_entry_error};
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd};
 use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
 use bytes::{Bytes, BytesMut};
@@ -29,7 +29,7 @@ impl ShardLedger {
         let mut has_arrivals = false;
         for transfer in requested {
             let account = clearing_account(source, target, transfer.ledger)
-                .ok_or_else(|| invalid_entry("no clearing account for the leg's source shard"))?;
+                .ok_or_else(|| invalid_entry_error("no clearing account for the leg's source shard"))?;
             clearing.add(account, transfer.ledger);
             let has_one_record = transfer.flags.contains(TransferFlags::TO_OTHER_SHARD);
             has_arrivals |= has_one_record;
@@ -42,7 +42,7 @@ impl ShardLedger {
             let leg = inject_bugs(leg, proposal);
             legs.push(leg);
         }
-        self.open_clearing(proposal, &clearing)?;
+        self.open_missing_clearing_accounts(proposal, &clearing)?;
         let due = requested.iter().zip(&legs).filter(|(transfer, _)| steps::pays_due_receivable(transfer));
         let due = due.map(|(_, leg)| leg.id).collect();
         // Other legs keep their original id, which already identifies what they reverse.
@@ -51,7 +51,7 @@ impl ShardLedger {
         if has_arrivals {
             self.shard.moves_between_shards();
         }
-        let outcomes = self.post_due(proposal, &legs, due)?;
+        let outcomes = self.post_with_claim_payments(proposal, &legs, due)?;
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());
         for ((transfer, leg), outcome) in requested.iter().zip(&legs).zip(outcomes) {
             let leg_decision = if transfer.flags.contains(TransferFlags::TO_OTHER_SHARD) {

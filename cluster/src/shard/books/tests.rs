@@ -179,7 +179,7 @@ impl TestBank {
     fn run_cross_shard_steps(&mut self) -> BTreeMap<TransferId, Status> {
         let mut decided = BTreeMap::new();
         for source in (0..self.shards.len()).cycle().take(2 * self.shards.len()) {
-            while let Some((_, open)) = self.shards[source].due_after(0, 1).first().copied() {
+            while let Some((_, open)) = self.shards[source].due_transfers_after(0, 1).first().copied() {
                 let pair = (open.source_shard(shard_number(source)), open.target);
                 let target = self.home_shard_index(open.transfer.credit_account_id);
                 let id = open.transfer.id;
@@ -281,7 +281,7 @@ impl TestBank {
         between_steps(self);
         let mut child = copy_for_child_shard(&mut self.shards[0], 2);
         let early = child.apply(self.now, kind::RESERVE_ON_SOURCE, &[]).unwrap();
-        assert_eq!(&early[..], WRONG_SHARD, "a copy accepts nothing before it has taken over");
+        assert_eq!(&early[..], WRONG_SHARD_RESPONSE, "a copy accepts nothing before it has taken over");
         between_steps(self);
         let to_child = SplitCommand::new(1, staying_slots(), moving_slots());
         for _attempt in 0..2 {
@@ -372,7 +372,7 @@ fn assert_same_state(unsplit: &TestBank, split: &TestBank) {
         assert_eq!(shard.audit().faults, Vec::<String>::new());
         // The totals that replicas compute before a comparison can be reused for several comparisons.
         let mut sealed = SealedAudit::new(shard);
-        sealed.sum_until(&shard.audit_position(0));
+        sealed.sum_and_verify_until(&shard.audit_position(0));
         for _ in 0..2 {
             assert_eq!(sealed.finish(shard), shard.audit_sums());
         }
@@ -417,11 +417,11 @@ fn split_shards_match_an_unsplit_ledger() {
             post_or_void(id, 1, None),
         ] {
             let response = bank.apply(0, kind::RESERVE_ON_SOURCE, event.as_bytes());
-            assert_eq!(&response[..], WRONG_SHARD, "moving customers must wait: {event:?}");
+            assert_eq!(&response[..], WRONG_SHARD_RESPONSE, "moving customers must wait: {event:?}");
         }
         assert_eq!(
             &bank.apply_loan_command(Some(moves[0]), &repayment_json(id, moves[0], 5))[0][..],
-            WRONG_SHARD
+            WRONG_SHARD_RESPONSE
         );
         assert_same_result(&mut unsplit, bank, sample_transfer(id + 1, s, t, 1));
         assert_same_result(&mut unsplit, bank, sample_transfer(id + 2, BANK_ACCOUNT, t, 1));

@@ -1,9 +1,9 @@
 //! The commands and responses of the cross-shard steps, as encoded in the two shards' logs.
 //!
 //! ```text
-//! out      128-byte records as the client sent them. A cross-shard one has the flag [`CROSS_SHARD`], and its
+//! out      128-byte records as the client sent them. A cross-shard one has the flag [`CROSS_SHARD_FLAG`], and its
 //!          timestamp field holds the target shard's number and, if the payer's rule requires it, the code of
-//!          the payee's account. One that the ledger initiated has [`LEDGER_INITIATED`] in every step
+//!          the payee's account. One that the ledger initiated has [`LEDGER_INITIATED_FLAG`] in every step
 //!          response: a 16-byte result for each, with a [`EventDisposition`] in byte 10
 //! in       16 bytes: source and target shard u32, zeros; then the transfers as the source reserved them,
 //!          marked [`TransferFlags::TO_OTHER_SHARD`] if they have one record on each side. The pair identifies
@@ -15,7 +15,7 @@
 //! abandon  as `in`; a transfer that has not arrived yet never will. Response: a [`LegDecision`] for each
 //! ```
 
-use crate::shard::error::StepError;
+use crate::shard::error::CommandRecordsError;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RESULT_BYTES};
 use fen_book::receivables::SALE_CODE;
@@ -51,24 +51,24 @@ pub mod kind {
     pub const DAILY_ALLOWANCE: u16 = 323;
 
     /// Returns whether a kind number is a cross-shard step.
-    pub fn is_step(number: u16) -> bool {
+    pub fn is_cross_shard_step_kind(number: u16) -> bool {
         (RESERVE_ON_SOURCE..=ABANDON_LEG_ON_TARGET).contains(&number)
     }
 
     /// Returns whether the command results from a step in another shard's log. All others result from a
     /// client request.
     pub fn is_from_another_shard(number: u16) -> bool {
-        is_step(number) && number != RESERVE_ON_SOURCE
+        is_cross_shard_step_kind(number) && number != RESERVE_ON_SOURCE
     }
 }
 
 /// Marks a cross-shard transfer on its way to the source's log. Clients may not set this flag, and no book
 /// sees it.
-pub const CROSS_SHARD: TransferFlags = TransferFlags::from_bits(1 << 13);
+pub const CROSS_SHARD_FLAG: TransferFlags = TransferFlags::from_bits(1 << 13);
 
 /// Marks a payment for a receivable that a shard's ledger initiated. The cluster itself submits it. Clients
 /// may not set this flag, and no book sees it.
-pub const LEDGER_INITIATED: TransferFlags = TransferFlags::from_bits(1 << 11);
+pub const LEDGER_INITIATED_FLAG: TransferFlags = TransferFlags::from_bits(1 << 11);
 
 /// The timestamp with which the source's leader marks a post whose payee's account is closed. No book sees it.
 /// Since behaviour version 6.
@@ -76,30 +76,30 @@ pub(crate) const PAYEE_CLOSED_MARKER: Timestamp = Timestamp::new(u64::MAX);
 
 /// Marks a payment as initiated by the ledger.
 pub fn mark_ledger_initiated(payment: &Transfer) -> Transfer {
-    Transfer { flags: payment.flags.with(LEDGER_INITIATED), ..*payment }
+    Transfer { flags: payment.flags.with(LEDGER_INITIATED_FLAG), ..*payment }
 }
 
 /// Returns the transfer as a book sees it.
 pub fn without_ledger_initiated_flag(transfer: &Transfer) -> Transfer {
-    Transfer { flags: transfer.flags.without(LEDGER_INITIATED), ..*transfer }
+    Transfer { flags: transfer.flags.without(LEDGER_INITIATED_FLAG), ..*transfer }
 }
 
 /// Returns whether the transfer pays an amount due on a receivable. Paying for a purchased part counts as the
 /// buyer's own payment.
 pub fn pays_due_receivable(transfer: &Transfer) -> bool {
-    transfer.flags.contains(LEDGER_INITIATED) && transfer.code.get() != SALE_CODE
+    transfer.flags.contains(LEDGER_INITIATED_FLAG) && transfer.code.get() != SALE_CODE
 }
 
 /// The maximum number of transfers in one step command.
 pub const TRANSFERS_PER_STEP_MAX: usize = 4_096;
 
 /// The size of the header before the records of `in` and `end`.
-pub const HEADER_BYTES: usize = 16;
+pub const STEP_HEADER_BYTES: usize = 16;
 
 /// Marks a transfer as cross-shard, for submission to the source's log.
 pub fn mark_cross_shard(transfer: &Transfer, target: u32) -> Transfer {
     Transfer {
-        flags: transfer.flags.with(CROSS_SHARD),
+        flags: transfer.flags.with(CROSS_SHARD_FLAG),
         timestamp: Timestamp::new(u64::from(target)),
         ..*transfer
     }
@@ -126,8 +126,8 @@ pub fn payee_code_of(marked: &Transfer) -> Option<Code> {
 pub fn unmark_cross_shard(transfer: &Transfer) -> Option<(Transfer, u32)> {
     let target = u32::try_from(transfer.timestamp.get() & u64::from(u32::MAX)).ok()?;
     let original =
-        Transfer { flags: transfer.flags.without(CROSS_SHARD), timestamp: Timestamp::ZERO, ..*transfer };
-    transfer.flags.contains(CROSS_SHARD).then_some((original, target))
+        Transfer { flags: transfer.flags.without(CROSS_SHARD_FLAG), timestamp: Timestamp::ZERO, ..*transfer };
+    transfer.flags.contains(CROSS_SHARD_FLAG).then_some((original, target))
 }
 
 /// Returns whether a log entry's commands, given as kinds and bodies, are all steps that a `decide` follows. Their clients
@@ -136,7 +136,7 @@ pub fn unmark_cross_shard(transfer: &Transfer) -> Option<(Transfer, u32)> {
 pub(crate) fn are_all_pre_decision_steps<'a>(commands: impl Iterator<Item = (u16, &'a [u8])>) -> bool {
     let mut commands = commands.filter(|(number, _)| *number != kind::SET_CALLER).peekable();
     let starts_cross_shard = |body: &[u8]| {
-        Transfer::read_from_prefix(body).is_ok_and(|(first, _)| first.flags.contains(CROSS_SHARD))
+        Transfer::read_from_prefix(body).is_ok_and(|(first, _)| first.flags.contains(CROSS_SHARD_FLAG))
     };
     commands.peek().is_some()
         && commands.all(|(number, body)| {
@@ -247,16 +247,16 @@ impl LegEnd {
 
 /// Encodes the body of a step command: the source and target shards, then the records.
 pub fn encode_step<T: IntoBytes + Immutable>((source, target): (u32, u32), steps: &[T]) -> Bytes {
-    let mut bytes = BytesMut::with_capacity(HEADER_BYTES + size_of_val(steps));
+    let mut bytes = BytesMut::with_capacity(STEP_HEADER_BYTES + size_of_val(steps));
     bytes.put_u32_le(source);
     bytes.put_u32_le(target);
-    bytes.put_bytes(0, HEADER_BYTES - 8);
+    bytes.put_bytes(0, STEP_HEADER_BYTES - 8);
     bytes.put_slice(steps.as_bytes());
     bytes.freeze()
 }
 
 /// Returns the source and target shards of a step.
-pub fn shard_pair(body: &[u8]) -> (u32, u32) {
+pub fn decode_source_and_target(body: &[u8]) -> (u32, u32) {
     let number = |offset: usize| body.get(offset..).and_then(<[u8]>::first_chunk::<4>);
     let number = |offset| number(offset).map_or(0, |bytes| u32::from_le_bytes(*bytes));
     (number(0), number(4))
@@ -265,16 +265,17 @@ pub fn shard_pair(body: &[u8]) -> (u32, u32) {
 /// Decodes the output of [`encode_step`]. The bytes must be aligned.
 pub fn decode_step<T: FromBytes + Immutable + KnownLayout>(
     body: &[u8],
-) -> Result<((u32, u32), &[T]), StepError> {
-    let (header, rest) = body.split_at_checked(HEADER_BYTES).ok_or(StepError::MissingHeader)?;
-    Ok((shard_pair(header), borrow_aligned_records(rest)?))
+) -> Result<((u32, u32), &[T]), CommandRecordsError> {
+    let (header, rest) =
+        body.split_at_checked(STEP_HEADER_BYTES).ok_or(CommandRecordsError::MissingHeader)?;
+    Ok((decode_source_and_target(header), borrow_aligned_records(rest)?))
 }
 
 /// Borrows records from aligned bytes.
 pub fn borrow_aligned_records<T: FromBytes + Immutable + KnownLayout>(
     body: &[u8],
-) -> Result<&[T], StepError> {
-    <[T]>::ref_from_bytes(body).map_err(|_| StepError::PartialRecord { bytes: body.len() })
+) -> Result<&[T], CommandRecordsError> {
+    <[T]>::ref_from_bytes(body).map_err(|_| CommandRecordsError::PartialRecord { bytes: body.len() })
 }
 
 /// Copies records from bytes with any alignment.

@@ -81,7 +81,7 @@ pub(crate) async fn submit_cross_shard(
     if !tracker.can_admit_batch(&events) {
         return Err(ServeError::Busy);
     }
-    let results = run_batch(proposer, tracker, &body, &events).await?;
+    let results = submit_and_await_final_results(proposer, tracker, &body, &events).await?;
     let mut packed = BytesMut::with_capacity(results.len() * RESULT_BYTES);
     for (result, disposition) in results {
         steps::put_result(&mut packed, result, disposition);
@@ -89,7 +89,7 @@ pub(crate) async fn submit_cross_shard(
     Ok(packed.freeze())
 }
 
-fn timed_out() -> ServeError {
+fn in_flight_timeout_error() -> ServeError {
     ServeError::Unavailable("a cross-shard transfer is still in flight".to_owned())
 }
 
@@ -103,7 +103,7 @@ async fn wait_until_aborted(proposer: &Proposer) -> ServeError {
             return ServeError::NotLeader(status.leader);
         }
         if Instant::now() >= deadline {
-            return timed_out();
+            return in_flight_timeout_error();
         }
     }
 }
@@ -117,7 +117,7 @@ fn encode_selected_events(events: &[Transfer], indexes: &[usize]) -> Bytes {
     body.freeze()
 }
 
-async fn run_batch(
+async fn submit_and_await_final_results(
     proposer: &Proposer,
     tracker: &CrossShardTracker,
     batch: &Bytes,

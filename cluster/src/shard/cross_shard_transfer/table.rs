@@ -13,7 +13,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The number of transfers that may wait for a step on one target shard before new ones get `Busy`.
 /// Reservations that wait for their client do not count.
-pub const IN_FLIGHT_MAX: usize = 65_536;
+pub const IN_FLIGHT_PER_TARGET_MAX: usize = 65_536;
 
 /// The table's id in a checkpoint.
 pub const CROSS_SHARD_TABLE_ID: u16 = 256;
@@ -107,7 +107,7 @@ impl CrossShardTransfer {
     }
 
     /// Creates the entry for a payment with one record on each side, given the index of its initiator.
-    pub fn single_record(transfer: Transfer, target: u32, initiator: u32) -> Self {
+    pub fn new_single_record(transfer: Transfer, target: u32, initiator: u32) -> Self {
         let transfer = Transfer { flags: transfer.flags.with(TransferFlags::TO_OTHER_SHARD), ..transfer };
         Self { posted: Amount::new(u128::from(initiator)), ..Self::new_reserved(transfer, target) }
     }
@@ -242,9 +242,12 @@ impl CrossShardTable {
         self.due_len
     }
 
-    /// Returns the target shards for which at least [`IN_FLIGHT_MAX`] transfers await a step.
+    /// Returns the target shards for which at least [`IN_FLIGHT_PER_TARGET_MAX`] transfers await a step.
     pub fn congested_targets(&self) -> impl Iterator<Item = u32> {
-        (0..).zip(&self.due_by_target).filter(|(_, due)| **due >= IN_FLIGHT_MAX).map(|(target, _)| target)
+        (0..)
+            .zip(&self.due_by_target)
+            .filter(|(_, due)| **due >= IN_FLIGHT_PER_TARGET_MAX)
+            .map(|(target, _)| target)
     }
 
     /// Prefetches the entries of several payments, so that their cache misses overlap.

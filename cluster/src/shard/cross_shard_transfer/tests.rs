@@ -8,7 +8,7 @@ use super::table::{CrossShardStage, CrossShardTable};
 use crate::shard::books::ShardLedger;
 use bytes::Bytes;
 use fen_api::records;
-use fen_book::clearing::{Step, as_submitted, clearing_account, step_id};
+use fen_book::clearing::{Step, clearing_account, step_id, to_submitted_transfer};
 use fen_book::command::kind as book_kind;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Code, CreateTransferStatus as Status, LedgerCode,
@@ -90,7 +90,7 @@ impl CrossShardFixture {
             }
             environment.apply(shard, book_kind::CREATE_ACCOUNTS, accounts.as_bytes());
             let pay = |number| {
-                plain_transfer(
+                sample_transfer(
                     u128::from(shard * 10 + number),
                     BANK_ACCOUNT,
                     customer_account_id(shard, number),
@@ -131,7 +131,7 @@ impl CrossShardFixture {
 
     /// Runs the next step of one cross-shard transfer. Its response is delivered, saved for later, or both.
     fn run_next_step(&mut self, source: u32, index: usize, delivery: u32) {
-        let due = self.shard_books(source).due_after(0, 100);
+        let due = self.shard_books(source).due_transfers_after(0, 100);
         let Some((_, entry)) = due.get(index % due.len().max(1)).copied() else { return };
         if entry.stage() == CrossShardStage::Out {
             let legs = steps::encode_step((source, entry.target), &[entry.transfer]);
@@ -163,7 +163,7 @@ impl CrossShardFixture {
         }
     }
 
-    fn deliver_late(&mut self, index: usize) {
+    fn redeliver_decisions(&mut self, index: usize) {
         if let Some((source, decisions)) = self.decisions.get(index % self.decisions.len().max(1)).cloned() {
             self.apply(source, kind::DECIDE_ON_SOURCE, &decisions);
         }
@@ -172,10 +172,10 @@ impl CrossShardFixture {
     /// Runs steps until none is pending.
     fn run_pending_steps(&mut self) {
         for index in 0..self.decisions.len() {
-            self.deliver_late(index);
+            self.redeliver_decisions(index);
         }
         for source in 1..=SHARD_COUNT {
-            while !self.shard_books(source).due_after(0, 1).is_empty() {
+            while !self.shard_books(source).due_transfers_after(0, 1).is_empty() {
                 self.run_next_step(source, 0, 0);
             }
         }
@@ -215,7 +215,10 @@ impl CrossShardFixture {
             });
             if paid.is_some() || arrived.is_some() {
                 let normalized = |record: Option<Transfer>| {
-                    record.map(|record| Transfer { timestamp: Timestamp::ZERO, ..as_submitted(&record) })
+                    record.map(|record| Transfer {
+                        timestamp: Timestamp::ZERO,
+                        ..to_submitted_transfer(&record)
+                    })
                 };
                 assert_eq!(normalized(paid), normalized(arrived), "a payment is the same on both sides");
                 continue;
@@ -253,7 +256,7 @@ impl CrossShardFixture {
     }
 }
 
-fn plain_transfer(id: u128, debit: AccountId, credit: AccountId, amount: u128) -> Transfer {
+fn sample_transfer(id: u128, debit: AccountId, credit: AccountId, amount: u128) -> Transfer {
     Transfer {
         id: TransferId::new(id),
         debit_account_id: debit,
@@ -294,7 +297,7 @@ fn random_transfer(seed: &mut u64, id: u128) -> (u32, u32, Transfer) {
     };
     let amount = u128::from(next_random(seed) % 700);
     let transfer =
-        plain_transfer(id, customer_account_id(source, payer), customer_account_id(target, payee), amount);
+        sample_transfer(id, customer_account_id(source, payer), customer_account_id(target, payee), amount);
     let reserves = flags.contains(TransferFlags::PENDING);
     let timeout = TimeoutSeconds::new(if reserves { next_random(seed) % 3 } else { 0 });
     (source, target, Transfer { timeout, ..with_flags(flags, transfer) })
@@ -344,11 +347,11 @@ fn run_scenario(mut seed: u64) {
                 };
                 let end = Transfer {
                     pending_id: transfer.id,
-                    ..plain_transfer(end_id, transfer.debit_account_id, credit, amount)
+                    ..sample_transfer(end_id, transfer.debit_account_id, credit, amount)
                 };
                 environment.reserve_on_source(source, &[with_flags(flags, end)]);
             }
-            4 => environment.deliver_late(next_random(&mut seed) as usize),
+            4 => environment.redeliver_decisions(next_random(&mut seed) as usize),
             5 => {
                 let shard = next_random(&mut seed) % SHARD_COUNT + 1;
                 environment.apply(shard, book_kind::PULSE, &[]);
@@ -418,34 +421,34 @@ fn rejections_match_local_statuses_and_are_final() {
     let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
     let missing = customer_account_id(2, CUSTOMERS_PER_SHARD + 7);
     let cases = [
-        (plain_transfer(101, anna, bea, 2_000), Status::ExceedsCredits),
-        (plain_transfer(102, anna, missing, 10), Status::CreditAccountNotFound),
+        (sample_transfer(101, anna, bea, 2_000), Status::ExceedsCredits),
+        (sample_transfer(102, anna, missing, 10), Status::CreditAccountNotFound),
         (
-            plain_transfer(103, customer_account_id(1, CUSTOMERS_PER_SHARD + 7), bea, 10),
+            sample_transfer(103, customer_account_id(1, CUSTOMERS_PER_SHARD + 7), bea, 10),
             Status::DebitAccountNotFound,
         ),
         (
-            plain_transfer(104, anna, customer_account_id(2, CUSTOMERS_PER_SHARD - 1), 10),
+            sample_transfer(104, anna, customer_account_id(2, CUSTOMERS_PER_SHARD - 1), 10),
             Status::AccountsMustHaveTheSameLedger,
         ),
         (
-            plain_transfer(105, customer_account_id(1, CUSTOMERS_PER_SHARD - 1), bea, 10),
+            sample_transfer(105, customer_account_id(1, CUSTOMERS_PER_SHARD - 1), bea, 10),
             Status::AccountsMustHaveTheSameLedger,
         ),
         (
-            Transfer { timeout: TimeoutSeconds::new(1), ..plain_transfer(106, anna, bea, 1) },
+            Transfer { timeout: TimeoutSeconds::new(1), ..sample_transfer(106, anna, bea, 1) },
             Status::TimeoutReservedForPendingTransfer,
         ),
         (
-            with_flags(TransferFlags::CLOSING_DEBIT, plain_transfer(107, anna, bea, 1)),
+            with_flags(TransferFlags::CLOSING_DEBIT, sample_transfer(107, anna, bea, 1)),
             Status::ClosingTransferMustBePending,
         ),
         (
-            Transfer { ledger: LedgerCode::ZERO, ..plain_transfer(108, anna, bea, 1) },
+            Transfer { ledger: LedgerCode::ZERO, ..sample_transfer(108, anna, bea, 1) },
             Status::LedgerMustNotBeZero,
         ),
-        (Transfer { code: Code::ZERO, ..plain_transfer(109, anna, bea, 1) }, Status::CodeMustNotBeZero),
-        (plain_transfer(110, anna, bea, 100), Status::Created),
+        (Transfer { code: Code::ZERO, ..sample_transfer(109, anna, bea, 1) }, Status::CodeMustNotBeZero),
+        (sample_transfer(110, anna, bea, 100), Status::Created),
     ];
     for (transfer, status) in cases {
         assert_eq!(run_to_decision(&mut environment, 1, 2, transfer), status);
@@ -470,7 +473,7 @@ fn rejections_match_local_statuses_and_are_final() {
     // Opening the account afterwards does not change the rejection.
     let account = Account { id: missing, ledger: CNY_LEDGER, code: Code::new(1), ..Account::default() };
     environment.apply(2, book_kind::CREATE_ACCOUNTS, account.as_bytes());
-    let stale = Transfer { timestamp: Timestamp::new(5), ..plain_transfer(102, anna, missing, 10) };
+    let stale = Transfer { timestamp: Timestamp::new(5), ..sample_transfer(102, anna, missing, 10) };
     let decision = environment.apply(2, kind::APPLY_LEG_ON_TARGET, &steps::encode_step((1, 2), &[stale]));
     let decision = steps::copy_unaligned_records::<LegDecision>(&decision).unwrap()[0];
     assert_eq!(decision.status(), Some(Status::CreditAccountNotFound));
@@ -485,11 +488,11 @@ fn rejections_match_local_statuses_and_are_final() {
 fn reservation_is_held_and_ended_on_both_shards() {
     let mut environment = CrossShardFixture::new();
     let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
-    let pending = with_flags(TransferFlags::PENDING, plain_transfer(1, anna, bea, 400));
+    let pending = with_flags(TransferFlags::PENDING, sample_transfer(1, anna, bea, 400));
     let end = |id, flags, amount| {
         with_flags(
             flags,
-            Transfer { pending_id: TransferId::new(1), ..plain_transfer(id, anna, bea, amount) },
+            Transfer { pending_id: TransferId::new(1), ..sample_transfer(id, anna, bea, amount) },
         )
     };
     // A post in the same batch as its reservation waits for it.
@@ -536,14 +539,14 @@ fn reserve_and_void_batch_can_be_retried_at_any_stage() {
     let hold = steps::mark_cross_shard(
         &with_flags(
             TransferFlags::PENDING,
-            plain_transfer(900, customer_account_id(1, 0), customer_account_id(2, 0), 100),
+            sample_transfer(900, customer_account_id(1, 0), customer_account_id(2, 0), 100),
         ),
         2,
     );
     let unfunded = steps::mark_cross_shard(
         &with_flags(
             TransferFlags::PENDING,
-            plain_transfer(910, customer_account_id(1, 0), customer_account_id(2, 0), 100_000),
+            sample_transfer(910, customer_account_id(1, 0), customer_account_id(2, 0), 100_000),
         ),
         2,
     );
@@ -592,12 +595,12 @@ fn reserve_and_void_batch_can_be_retried_at_any_stage() {
 fn balancing_transfer_is_limited_by_both_sides() {
     let mut environment = CrossShardFixture::new();
     let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
-    let all = with_flags(TransferFlags::BALANCING_DEBIT, plain_transfer(1, anna, bea, u128::MAX));
+    let all = with_flags(TransferFlags::BALANCING_DEBIT, sample_transfer(1, anna, bea, u128::MAX));
     assert_eq!(run_to_decision(&mut environment, 1, 2, all), Status::Created);
     assert_eq!(environment.shard_books(1).shard().book().account(anna).unwrap().debits_posted.get(), 1_000);
     // Bea has 2,000 in credits and no debits, so a balancing credit moves nothing.
     let carla = customer_account_id(1, 1);
-    let none = with_flags(TransferFlags::BALANCING_CREDIT, plain_transfer(2, carla, bea, 300));
+    let none = with_flags(TransferFlags::BALANCING_CREDIT, sample_transfer(2, carla, bea, 300));
     assert_eq!(run_to_decision(&mut environment, 1, 2, none), Status::Created);
     let account = environment.shard_books(1).shard().book().account(carla).unwrap();
     assert_eq!((account.debits_posted.get(), account.debits_pending.get()), (0, 0));
@@ -610,7 +613,7 @@ fn table_round_trips_through_pages() {
     for id in 0..900_u128 {
         let transfer = with_flags(
             TransferFlags::PENDING,
-            plain_transfer(1_000 + id, customer_account_id(1, 0), customer_account_id(2, 0), 1),
+            sample_transfer(1_000 + id, customer_account_id(1, 0), customer_account_id(2, 0), 1),
         );
         let transfer = Transfer { timeout: TimeoutSeconds::new(u32::try_from(id).unwrap()), ..transfer };
         environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]);
@@ -643,7 +646,7 @@ fn payment_completes_when_step_ids_are_taken() {
         let id = step_id(TransferId::new(pending_id), step);
         for id in [id, step_id(id, step)] {
             let local =
-                plain_transfer(id.get(), customer_account_id(shard, 1), customer_account_id(shard, 2), 1);
+                sample_transfer(id.get(), customer_account_id(shard, 1), customer_account_id(shard, 2), 1);
             assert_eq!(
                 environment.reserve_on_source(shard, &[local]),
                 [(Status::Created, EventDisposition::Final)]
@@ -651,18 +654,18 @@ fn payment_completes_when_step_ids_are_taken() {
         }
     };
     occupy_step_ids(&mut environment, 1, 71, Step::Settle);
-    assert_eq!(run_to_decision(&mut environment, 1, 2, plain_transfer(71, anna, bea, 100)), Status::Created);
+    assert_eq!(run_to_decision(&mut environment, 1, 2, sample_transfer(71, anna, bea, 100)), Status::Created);
     // The id for the incoming leg is taken on the payee's shard, so the payer's funds are released.
-    let local = plain_transfer(72, customer_account_id(2, 1), customer_account_id(2, 2), 1);
+    let local = sample_transfer(72, customer_account_id(2, 1), customer_account_id(2, 2), 1);
     assert_eq!(environment.reserve_on_source(2, &[local]), [(Status::Created, EventDisposition::Final)]);
-    let rejected = run_to_decision(&mut environment, 1, 2, plain_transfer(72, anna, bea, 10));
+    let rejected = run_to_decision(&mut environment, 1, 2, sample_transfer(72, anna, bea, 10));
     assert!(rejected.means_id_is_used(), "{rejected}");
     // The ids are taken while the reservation is open.
-    let pending = with_flags(TransferFlags::PENDING, plain_transfer(73, anna, bea, 400));
+    let pending = with_flags(TransferFlags::PENDING, sample_transfer(73, anna, bea, 400));
     assert_eq!(run_to_decision(&mut environment, 1, 2, pending), Status::Created);
     occupy_step_ids(&mut environment, 1, 73, Step::Settle);
     occupy_step_ids(&mut environment, 2, 73, Step::LegEnd);
-    let post = Transfer { pending_id: TransferId::new(73), ..plain_transfer(74, anna, bea, 150) };
+    let post = Transfer { pending_id: TransferId::new(73), ..sample_transfer(74, anna, bea, 150) };
     environment.reserve_on_source(1, &[with_flags(TransferFlags::POST_PENDING_TRANSFER, post)]);
     environment.run_pending_steps();
     let account = |shard, id| environment.shard_books(shard).shard().book().account(id).unwrap();

@@ -32,7 +32,7 @@ pub(crate) fn page_group(page: u32) -> u32 {
     page >> PAGE_GROUP_SHIFT
 }
 
-fn take_flag(bytes: &mut &[u8]) -> Option<bool> {
+fn decode_bool(bytes: &mut &[u8]) -> Option<bool> {
     bytes.try_get_u8().ok().filter(|flag| *flag <= 1).map(|flag| flag == 1)
 }
 
@@ -45,7 +45,7 @@ impl CustomerRecordId {
 
     pub(crate) fn decode(bytes: &mut &[u8]) -> Option<Self> {
         let customer = bytes.try_get_u64_le().ok()?;
-        let is_payment = take_flag(bytes)?;
+        let is_payment = decode_bool(bytes)?;
         Some(Self { customer, payment: is_payment.then_some(bytes.try_get_u64_le().ok()?) })
     }
 }
@@ -83,7 +83,7 @@ impl RecordsCommand {
     }
 
     pub(crate) fn decode(mut bytes: &[u8]) -> Option<Self> {
-        let (id, completes_migration) = (bytes.try_get_u128_le().ok()?, take_flag(&mut bytes)?);
+        let (id, completes_migration) = (bytes.try_get_u128_le().ok()?, decode_bool(&mut bytes)?);
         let mut writes = Vec::new();
         while !bytes.is_empty() {
             let (id, expected_version) =
@@ -98,13 +98,13 @@ impl CustomerRecords {
     /// Encodes the whole state. The result is identical on all replicas, and empty for unused records.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = self.encode_header();
-        self.encode_slots(&self.slots().collect::<Vec<_>>(), &mut out);
+        self.encode_records_in_slots(&self.occupied_slots().collect::<Vec<_>>(), &mut out);
         out
     }
 
     fn encode_header(&self) -> Vec<u8> {
         let mut out = Vec::new();
-        if self.is_unused() {
+        if self.has_no_applied_commands() {
             return out;
         }
         out.put_u8(self.is_migrated().into());
@@ -115,7 +115,7 @@ impl CustomerRecords {
         out
     }
 
-    fn encode_slots(&self, slots: &[Slot], out: &mut Vec<u8>) {
+    fn encode_records_in_slots(&self, slots: &[Slot], out: &mut Vec<u8>) {
         for (id, record) in slots.iter().flat_map(|slot| self.records_in_slot(*slot)) {
             id.encode(out);
             record.encode(out);
@@ -126,7 +126,7 @@ impl CustomerRecords {
         if bytes.is_empty() {
             return Some(Self::default());
         }
-        let mut state = RecordsState { is_migrated: take_flag(&mut bytes)?, ..RecordsState::default() };
+        let mut state = RecordsState { is_migrated: decode_bool(&mut bytes)?, ..RecordsState::default() };
         for _ in 0..bytes.try_get_u64_le().ok()? {
             state.recent_commands.push_back(bytes.try_get_u128_le().ok()?);
         }
@@ -145,13 +145,13 @@ impl CustomerRecords {
     }
 
     /// Returns the changes to the checkpoint that holds `previous`.
-    pub(crate) fn changes_since(&self, previous: &Self) -> PageChanges {
+    pub(crate) fn page_changes_since(&self, previous: &Self) -> PageChanges {
         let buckets = self.bucket_count();
         let group_of = |slot: Slot| 1 + u32::from(slot.number()) % buckets;
         let changed: BTreeSet<u32> = self.changed_slots(previous).into_iter().map(group_of).collect();
         let has_same_buckets = buckets == previous.bucket_count();
         let mut groups: BTreeMap<u32, Vec<Slot>> = BTreeMap::from([(0, Vec::new())]);
-        for slot in self.slots() {
+        for slot in self.occupied_slots() {
             groups.entry(group_of(slot)).or_default().push(slot);
         }
         let mut changes = PageChanges::default();
@@ -161,7 +161,7 @@ impl CustomerRecords {
                 continue;
             }
             let mut bytes = if group == 0 { self.encode_header() } else { Vec::new() };
-            self.encode_slots(&slots, &mut bytes);
+            self.encode_records_in_slots(&slots, &mut bytes);
             let ids =
                 (group << PAGE_GROUP_SHIFT..).map(|page| PageId { table: CUSTOMER_RECORDS_TABLE_ID, page });
             changes.written.extend(ids.zip(split_into_pages(&bytes)));

@@ -41,12 +41,12 @@ fn state_and_commands_survive_their_encoding() {
         write(text, (0, 6), &[7; 100_000]),
     ];
     let (mut records, logged) = (CustomerRecords::default(), sample_records_command(1, writes));
-    assert!(records.changes_since(&CustomerRecords::default()).written.is_empty());
+    assert!(records.page_changes_since(&CustomerRecords::default()).written.is_empty());
     assert_eq!(RecordsCommand::decode(&logged.encode()).as_ref(), Some(&logged));
     assert_eq!(RecordsCommand::decode(&logged.encode()[..200]), None);
     assert!(records.apply(logged));
     let mut pages = RecordPages::default();
-    for (_, page) in records.changes_since(&CustomerRecords::default()).written {
+    for (_, page) in records.page_changes_since(&CustomerRecords::default()).written {
         pages.push_page(&page).unwrap();
     }
     let mut restored = pages.decode().unwrap();
@@ -63,7 +63,7 @@ fn state_and_commands_survive_their_encoding() {
 fn checkpoint_writes_only_changed_buckets() {
     let (mut previous, mut disk) = (CustomerRecords::default(), BTreeMap::new());
     let mut checkpoint = |records: &CustomerRecords| {
-        let changes = records.changes_since(&previous);
+        let changes = records.page_changes_since(&previous);
         let written = changes.written.len();
         disk.retain(|page: &u32, _: &mut Vec<u8>| changes.kept.contains(&page_group(*page)));
         disk.extend(changes.written.into_iter().map(|(id, bytes)| (id.page, bytes)));

@@ -47,7 +47,8 @@ fn overlapping_rounds_never_lend_more_than_the_limit() {
             }
             _ => {
                 if quotas[shard].covers_demand(&sample_demand(amount), usage)
-                    && lent[shard] + quotas[shard].start_command(product)[0] + amount <= LENDING_LIMIT
+                    && lent[shard] + quotas[shard].begin_command_under_quota(product)[0] + amount
+                        <= LENDING_LIMIT
                 {
                     lent[shard] += amount;
                 }

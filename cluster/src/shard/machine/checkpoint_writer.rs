@@ -66,7 +66,7 @@ pub(super) struct DurableCheckpoint {
 }
 
 /// The progress of a checkpoint.
-pub(super) enum CheckpointStep {
+pub(super) enum CheckpointWriteProgress {
     Durable(DurableCheckpoint),
     /// More pages remain to be handed over.
     More,
@@ -86,7 +86,7 @@ impl CheckpointWriter {
         // The records in the last checkpoint that this writer wrote. Its first checkpoint has all records.
         let mut previous = CustomerRecords::default();
         let work = move |mut job: CheckpointJob| {
-            let mut customers = job.customers.changes_since(&previous);
+            let mut customers = job.customers.page_changes_since(&previous);
             previous = job.customers;
             job.extra_pages.append(&mut job.forwarding.written);
             job.extra_pages.append(&mut customers.written);
@@ -99,7 +99,7 @@ impl CheckpointWriter {
             };
             let request =
                 checkpoint::Checkpoint { header: &job.header, chunk: job.chunk, beside: &job.extra_pages };
-            let written = checkpoint::write_retaining(
+            let written = checkpoint::write_keeping_unchanged_pages(
                 &mut store,
                 (&request, &is_unchanged),
                 &job.work,
@@ -149,7 +149,7 @@ impl CheckpointWriter {
     }
 
     /// Hands over more pages, or reports that the checkpoint is durable.
-    pub(super) fn advance_checkpoint(&mut self, shard: &mut Shard) -> io::Result<CheckpointStep> {
+    pub(super) fn advance_checkpoint(&mut self, shard: &mut Shard) -> io::Result<CheckpointWriteProgress> {
         let Some(in_progress) = &mut self.in_progress else {
             return Err(io::Error::other("no checkpoint is in progress"));
         };
@@ -157,16 +157,16 @@ impl CheckpointWriter {
             let next = if let Some(next) = in_progress.next.take() {
                 next
             } else {
-                let taken = shard.with_storage(|shard| shard.take_frozen(PAGES_PER_STEP));
+                let taken = shard.catch_storage_failure(|shard| shard.take_frozen(PAGES_PER_STEP));
                 taken.map_err(io::Error::other)?.map_or(CheckpointWork::End, CheckpointWork::Pages)
             };
             let is_last = matches!(next, CheckpointWork::End);
             match pages.try_send(next) {
                 Ok(()) if is_last => in_progress.pages = None,
-                Ok(()) => return Ok(CheckpointStep::More),
+                Ok(()) => return Ok(CheckpointWriteProgress::More),
                 Err(TrySendError::Full(next)) => {
                     in_progress.next = Some(next);
-                    return Ok(CheckpointStep::Waiting);
+                    return Ok(CheckpointWriteProgress::Waiting);
                 }
                 // The writer has failed; its error is received below.
                 Err(TrySendError::Disconnected(_)) => in_progress.pages = None,
@@ -181,7 +181,7 @@ impl CheckpointWriter {
                 Ok(generation) => {
                     generation.inspect(|generation| shard.attach_checkpoint(generation.clone()))?
                 }
-                Err(TryRecvError::Empty) => return Ok(CheckpointStep::Waiting),
+                Err(TryRecvError::Empty) => return Ok(CheckpointWriteProgress::Waiting),
                 Err(TryRecvError::Disconnected) => {
                     return Err(io::Error::other("the checkpoint writer thread has stopped"));
                 }
@@ -189,11 +189,11 @@ impl CheckpointWriter {
         };
         if shard.retire_step().map_err(io::Error::other)? {
             in_progress.generation = Some(generation);
-            return Ok(CheckpointStep::More);
+            return Ok(CheckpointWriteProgress::More);
         }
         let durable =
             DurableCheckpoint { meta: in_progress.meta.clone(), chunk: in_progress.chunk, generation };
         self.in_progress = None;
-        Ok(CheckpointStep::Durable(durable))
+        Ok(CheckpointWriteProgress::Durable(durable))
     }
 }

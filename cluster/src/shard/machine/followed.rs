@@ -9,7 +9,7 @@ pub(crate) mod propose;
 
 use super::ShardMachine;
 use crate::entry_batch::{self, EntryBatchOrigin};
-use crate::shard::checkpoint_tables::{TIME_PAGE, log_time_in};
+use crate::shard::checkpoint_tables::{TIME_PAGE, decode_latest_log_time};
 use crate::shard::kind::PULSE;
 use bytes::{Bytes, BytesMut};
 use fen_raft::MachineResponse;
@@ -21,7 +21,7 @@ use std::ops::Range;
 const FOLLOWED_INDEX_RANGE: Range<usize> = 16..24;
 
 /// The byte range in the [`TIME_PAGE`] that holds the entry of the parent's log at which the shard was copied.
-const COPIED_AT_RANGE: Range<usize> = 24..32;
+const COPIED_AT_BYTE_RANGE: Range<usize> = 24..32;
 
 fn read_u64_in_range(page: &[u8], range: Range<usize>) -> u64 {
     page[range].first_chunk().map_or(0, |number| u64::from_le_bytes(*number))
@@ -29,12 +29,16 @@ fn read_u64_in_range(page: &[u8], range: Range<usize>) -> u64 {
 
 /// Reads a checkpoint's latest log time (0 if unknown), its position in the followed log, and the entry at which it was
 /// copied.
-pub(super) fn read_times(checkpoint: &Generation) -> io::Result<(u64, Option<u64>, u64)> {
+pub(super) fn read_checkpoint_time_page(checkpoint: &Generation) -> io::Result<(u64, Option<u64>, u64)> {
     let mut page = vec![0; PAGE_BYTES];
     if !checkpoint.read(TIME_PAGE, &mut page).map_err(io::Error::other)? {
         return Ok((0, None, 0));
     }
-    Ok((log_time_in(&page), last_followed_index(&page), read_u64_in_range(&page, COPIED_AT_RANGE)))
+    Ok((
+        decode_latest_log_time(&page),
+        last_followed_index(&page),
+        read_u64_in_range(&page, COPIED_AT_BYTE_RANGE),
+    ))
 }
 
 /// Returns the last followed entry in a checkpoint's [`TIME_PAGE`].
@@ -43,8 +47,8 @@ pub(crate) fn last_followed_index(page: &[u8]) -> Option<u64> {
 }
 
 /// Records in a checkpoint's [`TIME_PAGE`] the entry of the parent's log at which the shard was copied.
-pub(crate) fn set_copied_at(page: &mut [u8], index: u64) {
-    page[COPIED_AT_RANGE].copy_from_slice(&index.to_le_bytes());
+pub(crate) fn write_copied_at_index(page: &mut [u8], index: u64) {
+    page[COPIED_AT_BYTE_RANGE].copy_from_slice(&index.to_le_bytes());
 }
 
 /// Sets or clears the last followed entry in a checkpoint's [`TIME_PAGE`].
@@ -64,7 +68,7 @@ impl ShardMachine {
     }
 
     /// Returns the response for an entry that must be skipped, or `None` if it is to be applied.
-    pub(super) fn skip_response(&mut self, entry_batch: &Bytes) -> Option<MachineResponse> {
+    pub(super) fn response_if_entry_skipped(&mut self, entry_batch: &Bytes) -> Option<MachineResponse> {
         match (entry_batch::entry_batch_origin(entry_batch), self.followed) {
             (EntryBatchOrigin::Own, None) => None,
             (EntryBatchOrigin::Followed(end), Some(last))
@@ -76,19 +80,20 @@ impl ShardMachine {
             (EntryBatchOrigin::Followed(_), _) => Some(MachineResponse::default()),
             (EntryBatchOrigin::Ends, _) => {
                 self.stop_following();
-                self.publish_to_proposer();
+                self.publish_proposer_hints();
                 Some(MachineResponse::default())
             }
-            (EntryBatchOrigin::Own, Some(_)) => Some(reject_commands(entry_batch)),
+            (EntryBatchOrigin::Own, Some(_)) => Some(reject_commands_except_pulse(entry_batch)),
         }
     }
 }
 
 /// Rejects every command except a pulse, which a node uses to check that the shard can commit.
-fn reject_commands(entry_batch: &Bytes) -> MachineResponse {
+fn reject_commands_except_pulse(entry_batch: &Bytes) -> MachineResponse {
     let mut responses = BytesMut::new();
     for command in entry_batch::unpack_entry_batch(entry_batch.clone()).unwrap_or_default() {
-        let response: &[u8] = if command.kind == PULSE { b"" } else { crate::shard::books::WRONG_SHARD };
+        let response: &[u8] =
+            if command.kind == PULSE { b"" } else { crate::shard::books::WRONG_SHARD_RESPONSE };
         entry_batch::add_response(&mut responses, response);
     }
     MachineResponse(responses.freeze())

@@ -10,13 +10,13 @@ use fen_raft::Executor;
 pub(super) fn release_free_memory(executor: &Executor) {
     if executor.may_block_on_workers() {
         // If no thread can be started, the memory stays available to this process.
-        drop(std::thread::Builder::new().name("fen-trim".to_owned()).spawn(trim));
+        drop(std::thread::Builder::new().name("fen-trim".to_owned()).spawn(trim_heap));
     }
 }
 
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 #[allow(unsafe_code, reason = "the standard library cannot trim the heap")]
-fn trim() {
+fn trim_heap() {
     // SAFETY: this is glibc's signature. The function takes no pointer, locks each arena, and changes only free memory.
     unsafe extern "C" {
         safe fn malloc_trim(pad: usize) -> std::ffi::c_int;

@@ -56,7 +56,8 @@ impl ChunkSealer {
         let checkpoint_chunk = Arc::new(AtomicU32::new(checkpoint_chunk));
         let (done, sealed) = unbounded();
         let space_handle = disk_space.clone();
-        let mut merger = start_merger(executor, journal.clone(), checkpoint_chunk.clone(), done.clone())?;
+        let mut merger =
+            start_index_merger(executor, journal.clone(), checkpoint_chunk.clone(), done.clone())?;
         let (notify_sender, notify_receiver): (Sender<u32>, Receiver<u32>) = bounded(1);
         let work = move |chunk: Arc<Chunk>| {
             let number = chunk.number;
@@ -92,7 +93,7 @@ impl ChunkSealer {
         self.submit_backlog()?;
         while !self.backlog.is_empty() && !self.disk_space.has_waiters() {
             match self.sealed.recv_timeout(DISK_FULL_POLL_INTERVAL) {
-                Ok(sealed) => self.record_result(sealed),
+                Ok(sealed) => self.record_seal_result(sealed),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
                     return Err(io::Error::other("the sealer thread has stopped"));
@@ -113,7 +114,7 @@ impl ChunkSealer {
         Ok(())
     }
 
-    fn record_result(&mut self, sealed: Result<u32, SealError>) {
+    fn record_seal_result(&mut self, sealed: Result<u32, SealError>) {
         self.in_flight = self.in_flight.saturating_sub(1);
         self.results.push_back(sealed);
     }
@@ -121,7 +122,7 @@ impl ChunkSealer {
     /// Returns the next chunk that has been sealed, if any.
     pub(super) fn poll_sealed(&mut self) -> io::Result<Option<u32>> {
         while let Ok(sealed) = self.sealed.try_recv() {
-            self.record_result(sealed);
+            self.record_seal_result(sealed);
         }
         self.submit_backlog()?;
         self.results.pop_front().transpose().map_err(io::Error::other)
@@ -135,7 +136,7 @@ impl ChunkSealer {
 
 /// Starts a worker that merges index runs when triggered. On a full disk the merge is retried after the next
 /// chunk.
-fn start_merger(
+fn start_index_merger(
     executor: &Executor,
     journal: Arc<Journal>,
     checkpoint_chunk: Arc<AtomicU32>,

@@ -6,7 +6,7 @@ use crate::error::ServeError;
 use crate::shard::books::split_command::{self, SplitCommand};
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX};
 use crate::shard::customer_records::{self, RecordsCommand};
-use crate::shard::error::StepError;
+use crate::shard::error::CommandRecordsError;
 use crate::shard::id_entries;
 use crate::shard::kind::{self, BodyLayout};
 use crate::shard::lending_quotas::{self, QuotaCommand};
@@ -20,8 +20,8 @@ use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
 /// Rejects any command that the state machine could not decode.
 pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
-    if steps::kind::is_step(command.kind) {
-        return check_step(command).map_err(ServeError::rejected);
+    if steps::kind::is_cross_shard_step_kind(command.kind) {
+        return check_cross_shard_step_decodes(command).map_err(ServeError::rejected);
     }
     if split_command::kind::is_split_command(command.kind) {
         let has_valid_size = command.body.len() == size_of::<SplitCommand>();
@@ -87,41 +87,46 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
 }
 
 /// Like [`check_command_decodes`], for cross-shard steps.
-fn check_step(command: &PackedCommand) -> Result<(), StepError> {
+fn check_cross_shard_step_decodes(command: &PackedCommand) -> Result<(), CommandRecordsError> {
     let ((source, target), rest) =
-        (steps::shard_pair(&command.body), command.body.get(steps::HEADER_BYTES..));
+        (steps::decode_source_and_target(&command.body), command.body.get(steps::STEP_HEADER_BYTES..));
     let (steps, max) = match command.kind {
         steps::kind::RESERVE_ON_SOURCE => {
-            let events =
-                steps::iter_unaligned_records::<Transfer>(&command.body).ok_or(StepError::Malformed)?;
+            let events = steps::iter_unaligned_records::<Transfer>(&command.body)
+                .ok_or(CommandRecordsError::Malformed)?;
             (events.len(), EVENTS_MAX)
         }
         steps::kind::APPLY_LEG_ON_TARGET | steps::kind::ABANDON_LEG_ON_TARGET => {
-            let mut legs =
-                rest.and_then(steps::iter_unaligned_records::<Transfer>).ok_or(StepError::Malformed)?;
+            let mut legs = rest
+                .and_then(steps::iter_unaligned_records::<Transfer>)
+                .ok_or(CommandRecordsError::Malformed)?;
             let count = legs.len();
             if legs.any(|leg| clearing_account(source, target, leg.ledger).is_none()) {
-                return Err(StepError::Malformed);
+                return Err(CommandRecordsError::Malformed);
             }
             (count, TRANSFERS_PER_STEP_MAX)
         }
         steps::kind::DECIDE_ON_SOURCE => {
-            let mut verdicts =
-                steps::iter_unaligned_records::<LegDecision>(&command.body).ok_or(StepError::Malformed)?;
+            let mut verdicts = steps::iter_unaligned_records::<LegDecision>(&command.body)
+                .ok_or(CommandRecordsError::Malformed)?;
             let count = verdicts.len();
             if verdicts.any(|verdict| verdict.status().is_none()) {
-                return Err(StepError::Malformed);
+                return Err(CommandRecordsError::Malformed);
             }
             (count, TRANSFERS_PER_STEP_MAX)
         }
         steps::kind::END_LEG_ON_TARGET => (
-            rest.and_then(steps::iter_unaligned_records::<LegEnd>).ok_or(StepError::Malformed)?.len(),
+            rest.and_then(steps::iter_unaligned_records::<LegEnd>)
+                .ok_or(CommandRecordsError::Malformed)?
+                .len(),
             TRANSFERS_PER_STEP_MAX,
         ),
         _ended => (
-            steps::iter_unaligned_records::<TransferId>(&command.body).ok_or(StepError::Malformed)?.len(),
+            steps::iter_unaligned_records::<TransferId>(&command.body)
+                .ok_or(CommandRecordsError::Malformed)?
+                .len(),
             TRANSFERS_PER_STEP_MAX,
         ),
     };
-    if steps > max { Err(StepError::TooMany { steps, max }) } else { Ok(()) }
+    if steps > max { Err(CommandRecordsError::TooMany { steps, max }) } else { Ok(()) }
 }

@@ -39,7 +39,7 @@ impl<T> CommandQueues<T> {
     }
 
     /// Returns the number of clients' commands.
-    pub(super) fn client_commands(&self) -> usize {
+    pub(super) fn client_command_count(&self) -> usize {
         self.clients.len()
     }
 

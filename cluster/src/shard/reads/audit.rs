@@ -3,10 +3,10 @@
 //! Sealed history is summed off the state machine's thread, however long that takes. Then commands are
 //! blocked while the newer records are added and the book is compared with the totals.
 
-use super::{ShardReader, encode_protobuf, totals_message, trial_balance};
+use super::{ShardReader, encode_protobuf, ledger_totals_to_wire, trial_balance};
 use crate::error::ServeError;
 use crate::shard::ShardMachine;
-use crate::shard::audit_cache::{SealedTotals, SharedSealedAudit};
+use crate::shard::audit_cache::{SealedHistoryTotals, SharedSealedAudit};
 use crate::shard::books::ShardLedger;
 use bytes::Bytes;
 use fen_api::wire;
@@ -22,31 +22,31 @@ const AUDIT_LOG_ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl ShardReader<'_> {
     /// Sums sealed history in preparation for later audits.
-    pub(super) async fn audit_history(&self) -> Result<Bytes, ServeError> {
+    pub(super) async fn precompute_sealed_audit_totals(&self) -> Result<Bytes, ServeError> {
         let cache = &self.proposer.audit_cache().0;
         // A caller that arrives while another computation is running shares its result.
         let Ok(mut cached) = cache.try_lock() else {
             drop(cache.lock().await);
             return Ok(Bytes::new());
         };
-        if !cached.as_ref().is_some_and(SealedTotals::is_reusable) {
+        if !cached.as_ref().is_some_and(SealedHistoryTotals::is_reusable) {
             *cached = None;
-            *cached = Some(self.compute_totals().await?);
+            *cached = Some(self.compute_sealed_totals().await?);
         }
         Ok(Bytes::new())
     }
 
     /// Returns the cached totals, computing them if necessary.
-    async fn cached_totals(&self) -> Result<SharedSealedAudit, ServeError> {
+    async fn cached_sealed_totals(&self) -> Result<SharedSealedAudit, ServeError> {
         let mut cached = self.proposer.audit_cache().0.lock().await;
-        let sums = match cached.take().filter(SealedTotals::is_fresh) {
+        let sums = match cached.take().filter(SealedHistoryTotals::is_fresh) {
             Some(sums) => sums,
-            None => self.compute_totals().await?,
+            None => self.compute_sealed_totals().await?,
         };
-        Ok(cached.insert(SealedTotals { is_used: true, ..sums }).sealed.clone())
+        Ok(cached.insert(SealedHistoryTotals { is_used: true, ..sums }).sealed.clone())
     }
 
-    async fn compute_totals(&self) -> Result<SealedTotals, ServeError> {
+    async fn compute_sealed_totals(&self) -> Result<SealedHistoryTotals, ServeError> {
         let started = Instant::now();
         let mut sealed = self.read_state(|machine| SealedAudit::new(machine.shard())).await?;
         loop {
@@ -54,14 +54,14 @@ impl ShardReader<'_> {
             let position =
                 self.read_state(move |machine| machine.shard().audit_position(known_accounts)).await?;
             let task = self.proposer.executor().run_blocking(move || {
-                let has_more = sealed.sum_until(&position);
+                let has_more = sealed.sum_and_verify_until(&position);
                 (sealed, has_more)
             });
             let (updated, has_more) =
                 task.await.map_err(|error| ServeError::Unavailable(error.to_string()))?;
             if !has_more {
                 let sealed = Arc::new(Mutex::new(updated));
-                return Ok(SealedTotals {
+                return Ok(SealedHistoryTotals {
                     sealed,
                     computed_at: Instant::now(),
                     compute_time: started.elapsed(),
@@ -75,9 +75,9 @@ impl ShardReader<'_> {
     /// Audits the current state, or the state right after a given log entry. If no further entry arrives for
     /// a while, audits the state at that time.
     pub(super) async fn run_audit(&self, after_index: Option<u64>) -> Result<Bytes, ServeError> {
-        let sealed = self.cached_totals().await?;
+        let sealed = self.cached_sealed_totals().await?;
         let audit = match after_index {
-            Some(index) => self.audit_after(index, &sealed).await?,
+            Some(index) => self.audit_after_entry(index, &sealed).await?,
             None => None,
         };
         let audit = match audit {
@@ -90,7 +90,7 @@ impl ShardReader<'_> {
         Ok(encode_protobuf(&audit))
     }
 
-    async fn audit_after(
+    async fn audit_after_entry(
         &self,
         index: u64,
         sealed: &SharedSealedAudit,
@@ -100,8 +100,11 @@ impl ShardReader<'_> {
         // The caller may have gone.
         let callback =
             Box::new(move |machine: &ShardMachine| drop(sender.send(finish_replica_audit(machine, &sealed))));
-        let is_pending =
-            self.proposer.group().read_local(move |machine| machine.read_after(index, callback)).await?;
+        let is_pending = self
+            .proposer
+            .group()
+            .read_local(move |machine| machine.schedule_read_after_entry(index, callback))
+            .await?;
         if !is_pending {
             return Ok(None);
         }
@@ -111,17 +114,17 @@ impl ShardReader<'_> {
 
 fn finish_replica_audit(machine: &ShardMachine, sealed: &SharedSealedAudit) -> wire::MemberAudit {
     let audit = sealed.lock().unwrap_or_else(PoisonError::into_inner).finish(machine.shard());
-    audit_message(machine.books(), &audit)
+    build_replica_audit_report(machine.books(), &audit)
 }
 
 /// Builds a replica's audit report, including which state it audited.
-fn audit_message(books: &ShardLedger, audit: &Audit) -> wire::MemberAudit {
+fn build_replica_audit_report(books: &ShardLedger, audit: &Audit) -> wire::MemberAudit {
     let shard = books.shard();
     let internal_accounts =
         trial_balance(books).ledgers.into_iter().map(|totals| (totals.ledger, totals.own_accounts));
     let internal_accounts: BTreeMap<u32, u64> = internal_accounts.collect();
     let message = |(ledger, totals): (&u32, &LedgerTotals)| {
-        totals_message(*ledger, totals, internal_accounts.get(ledger).copied().unwrap_or(0))
+        ledger_totals_to_wire(*ledger, totals, internal_accounts.get(ledger).copied().unwrap_or(0))
     };
     wire::MemberAudit {
         group: 0,

@@ -76,7 +76,7 @@ impl ShardReader<'_> {
     }
 
     /// Returns a chunk of a segment, after verifying the segment against its hash.
-    pub(super) async fn segment_chunk(
+    pub(super) async fn read_verified_segment_chunk(
         &self,
         request: wire::SegmentPieceRequest,
     ) -> Result<Bytes, ServeError> {

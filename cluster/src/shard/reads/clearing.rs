@@ -4,7 +4,7 @@
 use super::{ShardReader, encode_protobuf};
 use crate::error::ServeError;
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
-use crate::shard::tally::{AccountTotals, ClearingTally};
+use crate::shard::tally::{ClearingAccountTotals, ClearingTally};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_book::{AccountId, Timestamp};
@@ -19,7 +19,7 @@ fn settled_totals(
     past: &impl Past,
     account_id: AccountId,
     (begin, end): (Timestamp, Timestamp),
-) -> LedgerResult<AccountTotals> {
+) -> LedgerResult<ClearingAccountTotals> {
     let mut sums = tally.lock_sums();
     let totals = sums.entry((account_id, begin)).or_default();
     // No record has the start timestamp itself.
@@ -34,7 +34,7 @@ fn settled_totals(
         for line in &page.lines {
             let is_source = line.transfer.credit_account_id == account_id;
             let side = if is_source { &mut totals.sent } else { &mut totals.arrived };
-            side.add_record(&line.transfer, is_source);
+            side.add_record_if_settled(&line.transfer, is_source);
         }
         let last = page.lines.last().map(|line| Cursor::after(account_id, direction, line));
         totals.until = last.or(after);
@@ -54,7 +54,7 @@ fn clearing_account_totals(
 ) -> LedgerResult<Vec<wire::ClearingAccount>> {
     let part = |account: wire::Account| {
         let id = AccountId::new(records::wide(account.id));
-        let AccountTotals { sent, arrived, .. } = settled_totals(tally, past, id, range)?;
+        let ClearingAccountTotals { sent, arrived, .. } = settled_totals(tally, past, id, range)?;
         Ok(wire::ClearingAccount {
             account: Some(account),
             settled: sent.count,

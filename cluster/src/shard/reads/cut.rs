@@ -2,7 +2,7 @@
 
 use super::{ShardReader, encode_protobuf};
 use crate::error::ServeError;
-use crate::peer_request::cut::{CutPart, CutRequest, InFlightTransfers};
+use crate::peer_request::cut::{CutRequest, InFlightTransfers, ShardStateAtCut};
 use crate::shard::ShardMachine;
 use crate::shard::books::cut::CutContent;
 use bytes::Bytes;
@@ -26,19 +26,24 @@ impl ShardReader<'_> {
         let read = Box::new(move |machine: &ShardMachine| {
             // Skip the scan if the caller has gone.
             if !sender.is_closed() {
-                drop(sender.send(machine.books().cut_part(&request, content)));
+                drop(sender.send(machine.books().state_at_cut(&request, content)));
             }
         });
         self.proposer.group().read_local(move |machine| machine.read_at_log_time(log_time, read)).await?;
         let part = tokio::time::timeout(CUT_TIMEOUT, receiver).await.ok().and_then(Result::ok).flatten();
-        Ok(encode_protobuf(&part.unwrap_or_else(|| CutPart { is_missed: true, ..CutPart::default() })))
+        Ok(encode_protobuf(
+            &part.unwrap_or_else(|| ShardStateAtCut { is_missed: true, ..ShardStateAtCut::default() }),
+        ))
     }
 
     /// Returns the payees' side of other shards' transfers as of a cut.
-    pub(super) async fn payee_sides(&self, request: InFlightTransfers) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_payee_sides_at_cut(
+        &self,
+        request: InFlightTransfers,
+    ) -> Result<Bytes, ServeError> {
         let InFlightTransfers { clock, transfers } = request;
         let sides = self.read_state(move |machine| {
-            let sides = transfers.iter().map(|transfer| machine.books().payee_side(transfer, clock));
+            let sides = transfers.iter().map(|transfer| machine.books().with_payee_amounts(transfer, clock));
             sides.collect::<io::Result<Vec<_>>>()
         });
         let transfers = sides.await?.map_err(|error| ServeError::Rejected(error.to_string()))?;

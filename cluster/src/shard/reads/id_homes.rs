@@ -33,7 +33,7 @@ impl ShardReader<'_> {
     }
 
     /// Returns a page of the objects that may lack a forwarding record.
-    pub(super) async fn unrecorded_ids(&self, page: u64) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_unrecorded_ids_page(&self, page: u64) -> Result<Bytes, ServeError> {
         // A command that was checked before the upgrade could create its objects after the scan.
         let has_earlier_commands = self.proposer.announced_ids().has_unrecorded_commands();
         let page = usize::try_from(page).unwrap_or(usize::MAX);
@@ -43,7 +43,7 @@ impl ShardReader<'_> {
                 return Some(books.build_id_listing(Vec::new()));
             }
             let is_splitting = books.slot_ownership().is_some_and(|ownership| ownership.leaving.is_some());
-            (!has_earlier_commands && !is_splitting).then(|| books.list_objects(page))
+            (!has_earlier_commands && !is_splitting).then(|| books.list_served_object_ids(page))
         });
         Ok(listing.await?.ok_or(ServeError::Busy)?.encode())
     }

@@ -4,7 +4,7 @@
 //! machine's thread like everything else. A simulation has only one thread, so there the state machine's
 //! thread runs the entire query.
 
-use super::{ReadFrom, ShardReader};
+use super::{ReadReplicaChoice, ShardReader};
 use crate::error::ServeError;
 use crate::shard::proposer::Proposer;
 use fen_book::{Book, Timestamp};
@@ -28,7 +28,7 @@ pub(super) struct ShardHistory<'a> {
 /// How the book is accessed.
 enum BookAccess<'a> {
     /// By sending reads to the state machine's thread.
-    Queued { proposer: Box<Proposer>, from: ReadFrom, runtime: Handle },
+    Queued { proposer: Box<Proposer>, from: ReadReplicaChoice, runtime: Handle },
     /// Directly, because this is the state machine's thread.
     Direct(&'a Book),
 }
@@ -115,12 +115,12 @@ impl ShardReader<'_> {
 impl Proposer {
     /// Adds new records from this replica's ledger to a secondary index while `should_continue` returns true.
     /// Returns the reason if the index is broken.
-    pub(crate) async fn feed_indexes(
+    pub(crate) async fn update_secondary_index(
         &self,
         index: Arc<Lookup>,
         should_continue: impl Fn() -> bool + Send + 'static,
     ) -> Result<Option<BrokenIndex>, ServeError> {
-        let reader = ShardReader { proposer: self, from: ReadFrom::Replica };
+        let reader = ShardReader { proposer: self, from: ReadReplicaChoice::Replica };
         let task = reader.run_history_query(move |past| {
             Ok(match lookup::feed(past, &index, &should_continue) {
                 Err(IndexUpdateError::Broken(broken)) => Some(broken),

@@ -13,11 +13,11 @@ fn to_wire_hashes(path: &[TreeHash]) -> Vec<Vec<u8>> {
     path.iter().map(|hash| hash.bytes().to_vec()).collect()
 }
 
-fn hash_bytes(hash: Option<TreeHash>) -> Vec<u8> {
+fn optional_hash_to_bytes(hash: Option<TreeHash>) -> Vec<u8> {
     hash.map(|hash| hash.bytes().to_vec()).unwrap_or_default()
 }
 
-fn excerpt_message(excerpt: &Excerpt) -> wire::Excerpt {
+fn excerpt_to_wire(excerpt: &Excerpt) -> wire::Excerpt {
     wire::Excerpt {
         first: excerpt.first.get(),
         records: excerpt.records.as_bytes().to_vec(),
@@ -46,22 +46,22 @@ impl ShardReader<'_> {
                     tree.excerpt_of(range, records)?.and_then(|excerpt| excerpt.records.last().copied());
                 reply.record = record.unwrap_or_default().as_bytes().to_vec();
                 reply.index = last.get();
-                reply.root = hash_bytes(tree.root(size)?);
+                reply.root = optional_hash_to_bytes(tree.root(size)?);
                 reply.is_covered = numbers.end <= size;
                 let excerpt =
                     if with_caller { tree.excerpt(last, size)? } else { tree.excerpt_of(numbers, size)? };
-                reply.excerpt = excerpt.map(|excerpt| excerpt_message(&excerpt));
+                reply.excerpt = excerpt.map(|excerpt| excerpt_to_wire(&excerpt));
                 return Ok(reply);
             }
             let Some((number, record)) = tree.find(id)? else { return Ok(reply) };
             reply.record = record.as_bytes().to_vec();
             reply.index = number.get();
-            reply.root = hash_bytes(tree.root(size)?);
+            reply.root = optional_hash_to_bytes(tree.root(size)?);
             if let Some(path) = tree.inclusion(number, size)? {
                 (reply.is_covered, reply.path) = (true, to_wire_hashes(&path));
             }
             if with_caller {
-                reply.excerpt = tree.excerpt(number, size)?.map(|excerpt| excerpt_message(&excerpt));
+                reply.excerpt = tree.excerpt(number, size)?.map(|excerpt| excerpt_to_wire(&excerpt));
             }
             Ok(reply)
         });
@@ -75,7 +75,8 @@ impl ShardReader<'_> {
         let wire::ConsistencyRequest { older, newer, .. } = message;
         let reply = self.run_history_query(move |past| {
             let mut tree = proof::record_tree(past)?;
-            let (older_root, newer_root) = (hash_bytes(tree.root(older)?), hash_bytes(tree.root(newer)?));
+            let (older_root, newer_root) =
+                (optional_hash_to_bytes(tree.root(older)?), optional_hash_to_bytes(tree.root(newer)?));
             let path = tree.consistency(older, newer)?.unwrap_or_default();
             let path = to_wire_hashes(&path);
             Ok(wire::ConsistencyReply { records: tree.size(), older_root, newer_root, path })

@@ -6,7 +6,7 @@ use super::{ShardReader, encode_json, encode_protobuf};
 use crate::error::ServeError;
 use bytes::Bytes;
 use fen_api::{feed, records, reports, statements, wire};
-use fen_book::clearing::{as_submitted, is_clearing};
+use fen_book::clearing::{is_clearing, to_submitted_transfer};
 use fen_book::home::{Home, home};
 use fen_book::{Account, AccountId, Balances, Book, BusinessDate, Timestamp, TransferFlags, TransferId};
 use fen_json::reply::RawJson;
@@ -32,7 +32,7 @@ impl ShardReader<'_> {
         request.after = cursor.map_err(|error| ServeError::Rejected(error.to_string()))?;
         let account = request.account_id;
         let page = if home(account) == Home::Everywhere {
-            self.part_of_statement(request).await?
+            self.read_internal_statement_part(request).await?
         } else {
             let page = self.run_history_query(move |past| statement::statement(past, &request)).await?;
             self.check_still_served(account).await?;
@@ -42,7 +42,7 @@ impl ShardReader<'_> {
         let message = page.map(|mut page| {
             // For a clearing account, records are returned as stored.
             for line in page.lines.iter_mut().filter(|_| !is_clearing(account)) {
-                line.transfer = as_submitted(&line.transfer);
+                line.transfer = to_submitted_transfer(&line.transfer);
             }
             statements::statement_message(shard, &page)
         });
@@ -53,7 +53,7 @@ impl ShardReader<'_> {
     pub(super) async fn read_transfer_submitters(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> =
             ids.ids.into_iter().map(|id| TransferId::new(records::wide(Some(id)))).collect();
-        encode_json(&self.run_history_query(move |past| actor::requested_by(past, &ids)).await?)
+        encode_json(&self.run_history_query(move |past| actor::find_transfer_callers(past, &ids)).await?)
     }
 
     /// Returns the callers that opened the given accounts, according to this shard's history.
@@ -64,7 +64,10 @@ impl ShardReader<'_> {
     }
 
     /// Returns this shard's part of the statement of an internal bank account.
-    async fn part_of_statement(&self, request: StatementQuery) -> Result<Option<Statement>, ServeError> {
+    async fn read_internal_statement_part(
+        &self,
+        request: StatementQuery,
+    ) -> Result<Option<Statement>, ServeError> {
         let begin = self.own_history_start().await?;
         let page = self.run_history_query(move |past| {
             let period = restrict_period(past, request.period, begin)?;
@@ -76,7 +79,7 @@ impl ShardReader<'_> {
             self.proposer.group().read_local(|machine| machine.books().slot_ownership().cloned()).await?;
         if let Some(slot_ownership) = slot_ownership {
             let part = |balances: &mut Balances, as_of_time| {
-                *balances = slot_ownership.own_share(request.account_id, as_of_time, *balances);
+                *balances = slot_ownership.reported_balance_share(request.account_id, as_of_time, *balances);
             };
             page.account = slot_ownership.reported_account(page.account, Timestamp::MAX);
             if let Some(opening) = &mut page.opening {
@@ -92,7 +95,7 @@ impl ShardReader<'_> {
         Ok(Some(page))
     }
 
-    pub(super) async fn loan_statement(
+    pub(super) async fn read_loan_statement(
         &self,
         message: wire::LoanStatementRequest,
     ) -> Result<Bytes, ServeError> {
@@ -107,7 +110,7 @@ impl ShardReader<'_> {
         Ok(encode_protobuf(&wire::LoanStatement { postings: postings.iter().map(posting).collect() }))
     }
 
-    pub(super) async fn general_ledger(
+    pub(super) async fn read_general_ledger(
         &self,
         message: wire::GeneralLedgerRequest,
     ) -> Result<Bytes, ServeError> {
@@ -179,7 +182,7 @@ impl ShardReader<'_> {
     pub(super) async fn run_report(&self, report: Report) -> Result<Bytes, ServeError> {
         let found = match report.routing_account() {
             Some(account) => {
-                self.read_for_accounts(vec![account], move |books, _accounts| {
+                self.read_if_serving_accounts(vec![account], move |books, _accounts| {
                     report.compute_results(books.shard().book())
                 })
                 .await?
@@ -204,7 +207,7 @@ fn deduplicate_cross_shard(mut page: FeedPage) -> FeedPage {
     page.changes.retain_mut(|(_, change)| {
         let Change::Transfer(record) = change else { return true };
         let is_payees = record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
-        *record = as_submitted(record);
+        *record = to_submitted_transfer(record);
         !is_payees
     });
     page

@@ -8,7 +8,7 @@ use super::{ShardReader, cross_shard_turnover, encode_protobuf};
 use crate::error::ServeError;
 use bytes::Bytes;
 use fen_api::{export, records, search, wire};
-use fen_book::clearing::as_submitted;
+use fen_book::clearing::to_submitted_transfer;
 use fen_book::home::{Home, home};
 use fen_book::{Account, BusinessDate, RecordNumber, Timestamp};
 use fen_ledger::past::Past;
@@ -32,11 +32,12 @@ impl ShardReader<'_> {
         let (after, begin) = (parse_cursor(&message.after)?, self.own_history_start().await?);
         let find = move |past: &ShardHistory<'_>| {
             let period = restrict_period(past, period, begin)?;
-            let timestamp = remaining_bounds(&searching::booked_in(past, period)?, search.direction, after);
+            let timestamp =
+                bounds_after_cursor(&searching::booked_in(past, period)?, search.direction, after);
             searching::transfers(past, &TransferSearch { timestamp, ..search })
         };
         let found = self.run_history_query(find).await?;
-        let client_view = found.transfers.iter().map(as_submitted);
+        let client_view = found.transfers.iter().map(to_submitted_transfer);
         let transfers = client_view.map(|transfer| records::transfer_message(&transfer)).collect();
         let errors = found.faults.iter().map(ToString::to_string).collect();
         Ok(encode_protobuf(&wire::FoundTransfers { transfers, next: String::new(), faults: errors }))
@@ -47,7 +48,7 @@ impl ShardReader<'_> {
         let after = parse_cursor(&message.after)?;
         let find = move |past: &ShardHistory<'_>| {
             let booked = searching::booked_in(past, period)?;
-            let timestamp = remaining_bounds(&booked, search.direction, after);
+            let timestamp = bounds_after_cursor(&booked, search.direction, after);
             let customers = AccountSearch { holders: Holders::Customers, timestamp, ..search.clone() };
             let found = searching::accounts(past, &customers)?;
             // A search by customer cannot match an internal bank account.
@@ -147,7 +148,7 @@ impl ShardReader<'_> {
 
 /// The reason why a shard's archive cannot move to another location.
 #[derive(Debug, Error)]
-enum RedirectError {
+enum ArchiveRedirectError {
     #[error("{url}: {source}")]
     Url { url: PathBuf, source: io::Error },
     #[error("the old history of this replica is in a bucket: omit --to")]
@@ -159,17 +160,17 @@ enum RedirectError {
 }
 
 /// Makes a shard's archive continue at `new_path`, which is below the directory or URL `base`.
-fn redirect_archive(current_path: &Path, new_path: &Path, base: &Path) -> Result<(), RedirectError> {
+fn redirect_archive(current_path: &Path, new_path: &Path, base: &Path) -> Result<(), ArchiveRedirectError> {
     if fen_objects::is_url(base) {
         return fen_objects::set_history_url(current_path, new_path)
-            .map_err(|source| RedirectError::Url { url: base.to_owned(), source });
+            .map_err(|source| ArchiveRedirectError::Url { url: base.to_owned(), source });
     }
     if fen_objects::has_history_url(current_path) {
-        return Err(RedirectError::InBucket);
+        return Err(ArchiveRedirectError::InBucket);
     }
-    fen_objects::check_mount(base).map_err(RedirectError::Mount)?;
+    fen_objects::check_mount(base).map_err(ArchiveRedirectError::Mount)?;
     relocate_archive(current_path, new_path, base)
-        .map_err(|source| RedirectError::Directory { directory: base.to_owned(), source })
+        .map_err(|source| ArchiveRedirectError::Directory { directory: base.to_owned(), source })
 }
 
 /// Replaces an archive directory with a symbolic link to another location. Its contents are copied over and
@@ -213,7 +214,7 @@ fn parse_cursor(text: &str) -> Result<u64, ServeError> {
 }
 
 /// Returns the part of the bounds that remains after the cursor.
-fn remaining_bounds(booked: &Bounds<Timestamp>, direction: Direction, after: u64) -> Bounds<Timestamp> {
+fn bounds_after_cursor(booked: &Bounds<Timestamp>, direction: Direction, after: u64) -> Bounds<Timestamp> {
     if after == 0 { booked.clone() } else { booked.after(Timestamp::new(after), direction) }
 }
 

@@ -72,7 +72,7 @@ pub(super) fn unpack_page_id(number: u64) -> Option<PageId> {
 
 /// Returns the length of the contents list that starts with these bytes, or `None` if they are too short or
 /// have the wrong magic number.
-pub(crate) fn contents_length_of(mut head: &[u8]) -> Option<u64> {
+pub(crate) fn parse_contents_length(mut head: &[u8]) -> Option<u64> {
     if head.len() < CONTENTS_PREFIX_BYTES || !head.starts_with(MAGIC) {
         return None;
     }
@@ -180,7 +180,7 @@ mod tests {
         };
         let bytes = contents.encode();
         assert_eq!(SnapshotContents::decode(bytes.clone()), Some(contents.clone()));
-        assert_eq!(contents_length_of(&bytes[..CONTENTS_PREFIX_BYTES]), Some(bytes.len() as u64));
+        assert_eq!(parse_contents_length(&bytes[..CONTENTS_PREFIX_BYTES]), Some(bytes.len() as u64));
         for cut in 0..bytes.len() {
             assert_eq!(SnapshotContents::decode(bytes.slice(..cut)), None, "truncated at {cut}");
         }

@@ -10,12 +10,12 @@ use fen_book::{AccountSlot, Amount};
 /// The clearing accounts of a shard. Accounts are opened in slot order and never removed, so each slot is
 /// scanned only once.
 #[derive(Default)]
-pub(crate) struct ClearingSlots {
+pub(crate) struct ClearingAccountSlots {
     scanned: u32,
     slots: Vec<AccountSlot>,
 }
 
-impl ClearingSlots {
+impl ClearingAccountSlots {
     /// Scans the accounts opened since the last call.
     pub(crate) fn update(&mut self, books: &ShardLedger) {
         let accounts = books.shard().book().accounts();

@@ -3,7 +3,7 @@
 use crate::shard;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::snapshot::{
-    CONTENTS_PREFIX_BYTES, PagePart, SegmentPart, SnapshotContents, contents_length_of,
+    CONTENTS_PREFIX_BYTES, PagePart, SegmentPart, SnapshotContents, parse_contents_length,
 };
 use bytes::Bytes;
 use fen_ledger::checkpoint;
@@ -17,7 +17,7 @@ const CONTENTS_BYTES_MAX: u64 = 1 << 30;
 /// Maximum size of a segment that is accepted.
 pub(crate) const SEGMENT_BYTES_MAX: u64 = 256 << 20;
 
-fn invalid_snapshot(detail: &str) -> io::Error {
+fn invalid_snapshot_error(detail: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("invalid shard snapshot: {detail}"))
 }
 
@@ -39,15 +39,15 @@ fn from_journal_error(error: JournalError) -> io::Error {
 }
 
 /// Returns the length of the contents list at the start of a snapshot.
-pub(crate) fn contents_length(head: &[u8]) -> io::Result<usize> {
-    let length = contents_length_of(head).filter(|length| *length <= CONTENTS_BYTES_MAX);
+pub(crate) fn checked_contents_length(head: &[u8]) -> io::Result<usize> {
+    let length = parse_contents_length(head).filter(|length| *length <= CONTENTS_BYTES_MAX);
     let length = length.and_then(|length| usize::try_from(length).ok());
-    length.ok_or_else(|| invalid_snapshot("format not supported by this release"))
+    length.ok_or_else(|| invalid_snapshot_error("format not supported by this release"))
 }
 
 /// Decodes the contents list at the start of a snapshot.
-pub(crate) fn read_contents(bytes: Bytes) -> io::Result<SnapshotContents> {
-    SnapshotContents::decode(bytes).ok_or_else(|| invalid_snapshot("malformed contents list"))
+pub(crate) fn decode_snapshot_contents(bytes: Bytes) -> io::Result<SnapshotContents> {
+    SnapshotContents::decode(bytes).ok_or_else(|| invalid_snapshot_error("malformed contents list"))
 }
 
 /// Turns a snapshot of one shard into the start of another shard's log.
@@ -69,13 +69,13 @@ pub(crate) fn unpack_snapshot(
 ) -> io::Result<()> {
     let mut head = vec![0; CONTENTS_PREFIX_BYTES];
     content.read(0, &mut head)?;
-    let mut listing = vec![0; contents_length(&head)?];
+    let mut listing = vec![0; checked_contents_length(&head)?];
     content.read(0, &mut listing)?;
     let mut offset = listing.len() as u64;
-    let contents = read_contents(Bytes::from(listing))?;
+    let contents = decode_snapshot_contents(Bytes::from(listing))?;
     let mut header = contents.header.to_vec();
     if let Some(copy) = copy {
-        shard::set_meta(&mut header, copy.mark())?;
+        shard::replace_snapshot_mark(&mut header, copy.mark())?;
     }
     let mut store = target_dir.open_checkpoint_store()?;
     let tables = contents.pages.iter().map(|page| page.id.table);
@@ -84,7 +84,7 @@ pub(crate) fn unpack_snapshot(
     for PagePart { id, hash } in &contents.pages {
         content.read(offset, &mut page)?;
         if SnapshotPart::from_content(&page).hash != *hash {
-            return Err(invalid_snapshot("page does not match its hash"));
+            return Err(invalid_snapshot_error("page does not match its hash"));
         }
         // A wrong copy is rejected here, before any of its segments enters the journal.
         if let Some(copy) = copy {
@@ -96,7 +96,7 @@ pub(crate) fn unpack_snapshot(
     for SegmentPart { number, hash, size } in &contents.segments {
         if journal.segment_hash(*number) != Some(*hash) {
             if *size > SEGMENT_BYTES_MAX {
-                return Err(invalid_snapshot("segment exceeds the size limit"));
+                return Err(invalid_snapshot_error("segment exceeds the size limit"));
             }
             let mut segment = vec![0; usize::try_from(*size).map_err(io::Error::other)?];
             content.read(offset, &mut segment)?;

@@ -25,7 +25,7 @@ const CROSS_SHARD_PAUSE_MAX: Duration = Duration::from_secs(5);
 /// Timeout for in-flight steps to complete.
 const IN_FLIGHT_STEPS_TIMEOUT: Duration = Duration::from_secs(2);
 /// Interval between checkpoint requests while an earlier checkpoint is in progress.
-const RETRY_INTERVAL: Duration = Duration::from_millis(10);
+const CHECKPOINT_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// How long an unread snapshot is retained. It pins pages on disk.
 const UNREAD_SNAPSHOT_RETENTION: Duration = Duration::from_mins(10);
 /// Interval at which idle snapshots are checked for expiry.
@@ -49,7 +49,7 @@ struct TakenSnapshot {
 }
 
 #[derive(Default)]
-struct SnapshotState {
+struct SnapshotLeaderState {
     pause: Option<CrossShardPause>,
     /// The snapshot whose pause ended last. Late requests for it are rejected.
     last_resumed: u64,
@@ -60,7 +60,7 @@ struct SnapshotState {
 #[derive(Clone, Default)]
 pub(crate) struct SnapshotLeader {
     steps: Arc<RwLock<()>>,
-    state: Arc<Mutex<SnapshotState>>,
+    state: Arc<Mutex<SnapshotLeaderState>>,
 }
 
 fn superseded_error() -> ServeError {
@@ -73,11 +73,11 @@ fn superseded_error() -> ServeError {
 
 impl SnapshotLeader {
     /// Admits a step requested by another shard. The guard must be held until the step is applied.
-    pub(crate) fn admit_step(&self) -> Result<OwnedRwLockReadGuard<()>, ServeError> {
+    pub(crate) fn admit_cross_shard_step(&self) -> Result<OwnedRwLockReadGuard<()>, ServeError> {
         self.steps.clone().try_read_owned().map_err(|_paused| ServeError::Busy)
     }
 
-    fn lock_state(&self) -> MutexGuard<'_, SnapshotState> {
+    fn lock_state(&self) -> MutexGuard<'_, SnapshotLeaderState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -105,7 +105,9 @@ impl SnapshotLeader {
                 let stage = start_checkpoint(group, from).await?;
                 wait_until_complete(stage).await?;
             }
-            PictureMove::StandStill => self.pause_steps(group, status.term, request.picture).await?,
+            PictureMove::StandStill => {
+                self.pause_cross_shard_steps(group, status.term, request.picture).await?;
+            }
             PictureMove::Take => self.start_snapshot(group, request.picture).await?,
             PictureMove::GoOn => {
                 let confirmed = group.read_index().await;
@@ -131,7 +133,7 @@ impl SnapshotLeader {
         Ok(Bytes::new())
     }
 
-    async fn pause_steps(
+    async fn pause_cross_shard_steps(
         &self,
         group: &ReplicationGroup<ShardMachine>,
         term: u64,
@@ -215,7 +217,7 @@ async fn start_checkpoint(
         }
         group.trigger_snapshot().await?;
         let started = stage.wait_for(|stage| !matches!(stage, CheckpointStage::Requested));
-        if let Ok(Err(_closed)) = tokio::time::timeout(RETRY_INTERVAL, started).await {
+        if let Ok(Err(_closed)) = tokio::time::timeout(CHECKPOINT_RETRY_INTERVAL, started).await {
             return Err(superseded_error());
         }
     }
@@ -233,7 +235,7 @@ async fn wait_until_complete(
 }
 
 /// Resumes steps if the pause was not ended in time.
-async fn resume_after_timeout(state: Weak<Mutex<SnapshotState>>, snapshot: u64) {
+async fn resume_after_timeout(state: Weak<Mutex<SnapshotLeaderState>>, snapshot: u64) {
     tokio::time::sleep(CROSS_SHARD_PAUSE_MAX).await;
     let Some(state) = state.upgrade() else { return };
     let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
@@ -243,7 +245,7 @@ async fn resume_after_timeout(state: Weak<Mutex<SnapshotState>>, snapshot: u64) 
 }
 
 /// Drops a snapshot that is no longer being read.
-async fn expire_when_idle(state: Weak<Mutex<SnapshotState>>, snapshot: u64) {
+async fn expire_when_idle(state: Weak<Mutex<SnapshotLeaderState>>, snapshot: u64) {
     loop {
         tokio::time::sleep(EXPIRY_CHECK_INTERVAL).await;
         let Some(state) = state.upgrade() else { return };

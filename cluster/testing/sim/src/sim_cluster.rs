@@ -11,7 +11,7 @@ use fen_cluster::clock::ProposalClock;
 use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits};
 use fen_cluster::gateway::Gateway;
 use fen_cluster::{
-    ArchiveConfig, ClientListener, Config, Node, NodeEnvironment, NodeResourceLimits, SecurityConfig,
+    ArchiveConfig, ClientListenerMode, Config, Node, NodeEnvironment, NodeResourceLimits, SecurityConfig,
     TimingConfig,
 };
 use fen_net::ReleaseVersions;
@@ -332,7 +332,7 @@ impl SimCluster {
             wire: network.transport_for_node(id),
             executor: Executor::Tasks(host.latency.clone()),
             clock: host.clock.clone(),
-            listener: ClientListener::InProcess,
+            listener: ClientListenerMode::InProcess,
             indexes: None,
             archive: self.archives.own.as_ref().map(share_disk),
             followed_archive: self.archives.followed.as_ref().map(share_disk),

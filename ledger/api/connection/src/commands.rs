@@ -53,7 +53,7 @@ impl dyn Connection + '_ {
     /// # Errors
     /// See [`Connection::execute`].
     pub fn execute_loan_command(&self, command: &LoanCommand) -> Result<LoanReply, ConnectionError> {
-        if let Some(status) = command.rejection() {
+        if let Some(status) = command.unencodable_product_status() {
             return Ok(LoanReply::Product(Outcome { timestamp: Timestamp::ZERO, status }));
         }
         let Reply::Loans(reply) = self.execute(Body::Loans(command.encode()))? else {

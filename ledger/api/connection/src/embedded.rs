@@ -6,7 +6,7 @@ use crate::{
 };
 use fen_book::RecordNumber;
 use fen_json::command::ExecCommand;
-use fen_ledger::export::{self, ExportRequest, LINES_MAX, PageRequest};
+use fen_ledger::export::{self, ExportPageRequest, ExportRequest, LINES_MAX};
 use fen_ledger::past::Past as _;
 use fen_ledger::search::{self, Bounds};
 use fen_ledger::{
@@ -39,7 +39,9 @@ impl Connection for Ledger {
             Query::LoanPostings { loan, direction, limit } => {
                 QueryResponse::LoanPostings(Ledger::loan_postings(self, loan, direction, limit)?)
             }
-            Query::RequestedBy { ids } => QueryResponse::RequestedBy(Ledger::requested_by(self, &ids)?),
+            Query::RequestedBy { ids } => {
+                QueryResponse::RequestedBy(Ledger::transfer_caller_names(self, &ids)?)
+            }
             Query::OpenedBy { ids } => QueryResponse::OpenedBy(Ledger::opened_by(self, &ids)?),
             Query::FindTransfers { search, period, after } => {
                 QueryResponse::FindTransfers(find_transfers(self, search, period, after.as_deref())?)
@@ -184,7 +186,7 @@ fn export_page(
         Some(text) => parse_cursor(text)
             .ok_or_else(|| ConnectionError::Cursor(format!("invalid export cursor {text:?}")))?,
     };
-    let page = export::page(ledger, request, PageRequest { from, below, lines_max: LINES_MAX })?;
+    let page = export::page(ledger, request, ExportPageRequest { from, below, lines_max: LINES_MAX })?;
     Ok(ExportResponse {
         lines: page.lines.into_iter().map(|line| (0, line)).collect(),
         next: page.next.map(|next| format!("{}-{}", next.get(), page.below.get())),

@@ -107,7 +107,7 @@ impl PayoffQuoteRequest {
     pub fn compute_quote(&self, book: &Book) -> Option<LoanQuoteResponse> {
         let [id, product_id, account_id] = authorization_ids(book, self.loan_id)?;
         let today = book.loans().business_date().and_then(|date| Day::from_number(date.get()));
-        let result = book.loans().quote(self.loan_id, self.on, book.accounts());
+        let result = book.loans().quote_payoff(self.loan_id, self.on, book.accounts());
         let quote = result.ok();
         Some(LoanQuoteResponse {
             id,

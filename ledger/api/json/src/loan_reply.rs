@@ -173,8 +173,8 @@ impl LoanResponse {
         let (loans, accounts) = (book.loans(), book.accounts());
         let (view, pricing) = (loans.view(id, accounts)?, loans.pricing(id, accounts)?);
         Some(Self {
-            rate_since: loans.rate_since(id, accounts).map(|day| day.to_string()),
-            recoverable: loans.recoverable(id, accounts).to_response(),
+            rate_since: loans.current_rate_start_date(id, accounts).map(|day| day.to_string()),
+            recoverable: loans.recoverable_amount(id, accounts).to_response(),
             reference_rate: pricing.reference.map(|rate| rate.to_string()),
             margin: pricing.margin.map(|margin| margin.to_string()),
             unearned_fee: pricing.unearned_fee.to_response(),

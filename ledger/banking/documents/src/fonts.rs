@@ -24,7 +24,7 @@ const FONT_DIRECTORIES: [&str; 5] = [
 ];
 
 /// File name fragments of fallback fonts, in order of preference: Chinese, then other scripts.
-const FALLBACK_FONTS: &[&str] = &[
+const FALLBACK_FONT_NAME_FRAGMENTS: &[&str] = &[
     "notosanssc",
     "notosanscjk",
     "sourcehansans",
@@ -145,7 +145,10 @@ impl Fonts {
             if configured.as_ref().is_some_and(|font| font.file().is_none()) {
                 return Vec::new();
             }
-            configured.into_iter().chain(find_fonts().into_iter().map(FallbackFont::new)).collect()
+            configured
+                .into_iter()
+                .chain(find_fallback_font_files().into_iter().map(FallbackFont::new))
+                .collect()
         })
     }
 
@@ -160,31 +163,31 @@ impl Fonts {
 }
 
 /// Lists the installed fallback fonts in order of preference, one file for each family.
-fn find_fonts() -> Vec<PathBuf> {
+fn find_fallback_font_files() -> Vec<PathBuf> {
     let home = std::env::var_os("HOME").map(PathBuf::from);
     let user_directories =
         home.iter().flat_map(|home| [home.join(".fonts"), home.join(".local/share/fonts")]);
     let mut files = Vec::new();
     for directory in FONT_DIRECTORIES.iter().map(PathBuf::from).chain(user_directories) {
-        scan_directory(&directory, 0, &mut files);
+        collect_font_files(&directory, 0, &mut files);
     }
     files.sort();
     files.dedup_by_key(|((rank, _), _)| *rank);
     files.into_iter().map(|(_, path)| path).collect()
 }
 
-fn scan_directory(directory: &Path, depth: u8, files: &mut Vec<((usize, bool), PathBuf)>) {
-    const DEPTH_MAX: u8 = 6;
+fn collect_font_files(directory: &Path, depth: u8, files: &mut Vec<((usize, bool), PathBuf)>) {
+    const DIRECTORY_DEPTH_MAX: u8 = 6;
     for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
         let path = entry.path();
         if path.is_dir() {
-            if depth < DEPTH_MAX {
-                scan_directory(&path, depth + 1, files);
+            if depth < DIRECTORY_DEPTH_MAX {
+                collect_font_files(&path, depth + 1, files);
             }
             continue;
         }
         let name = entry.file_name().to_string_lossy().to_lowercase();
-        let rank = FALLBACK_FONTS.iter().position(|fragment| name.contains(fragment));
+        let rank = FALLBACK_FONT_NAME_FRAGMENTS.iter().position(|fragment| name.contains(fragment));
         let is_font = [".ttf", ".ttc", ".otf", ".otc"].iter().any(|extension| name.ends_with(extension));
         if let Some(rank) = rank.filter(|_| is_font) {
             let is_regular = name.contains("regular") || !name.contains('-');
@@ -220,7 +223,7 @@ pub(crate) struct GlyphCache<'f> {
     missing: Option<char>,
 }
 
-fn lookup_glyph(face: &Face<'_>, kind: FaceKind, character: char) -> Option<Glyph> {
+fn glyph_in_face(face: &Face<'_>, kind: FaceKind, character: char) -> Option<Glyph> {
     let glyph = face.glyph_index(character)?;
     let advance = f32::from(face.glyph_hor_advance(glyph).unwrap_or_default());
     Some(Glyph { id: glyph.0, advance: advance / f32::from(face.units_per_em()), face: kind })
@@ -236,33 +239,33 @@ impl<'f> GlyphCache<'f> {
         if let Some(cached) = self.cache.get(&(character, is_bold)) {
             return *cached;
         }
-        let glyph = self.look_up(character, is_bold).unwrap_or_else(|| {
+        let glyph = self.find_glyph_uncached(character, is_bold).unwrap_or_else(|| {
             // Symbols such as emoji may be omitted from a document, but the letters of names may not.
             if character.is_alphabetic() {
                 self.missing.get_or_insert(character);
             }
             let fallback = Glyph { id: 0, advance: 0.5, face: FaceKind::Regular };
-            self.look_up('?', is_bold).unwrap_or(fallback)
+            self.find_glyph_uncached('?', is_bold).unwrap_or(fallback)
         });
         self.cache.insert((character, is_bold), glyph);
         glyph
     }
 
-    fn look_up(&self, character: char, is_bold: bool) -> Option<Glyph> {
+    fn find_glyph_uncached(&self, character: char, is_bold: bool) -> Option<Glyph> {
         let (index, kind) = if is_bold { (1, FaceKind::Bold) } else { (0, FaceKind::Regular) };
-        let bundled = self.bundled[index].as_ref().and_then(|face| lookup_glyph(face, kind, character));
+        let bundled = self.bundled[index].as_ref().and_then(|face| glyph_in_face(face, kind, character));
         bundled.or_else(|| {
             if needs_shaping(character) {
                 return None;
             }
             self.fonts.fallbacks().iter().enumerate().find_map(|(index, font)| {
-                lookup_glyph(&font.file()?.parse_face()?, FaceKind::Fallback(index), character)
+                glyph_in_face(&font.file()?.parse_face()?, FaceKind::Fallback(index), character)
             })
         })
     }
 
     /// Returns whether any letter so far had no glyph.
-    pub(crate) fn has_missing(&self) -> bool {
+    pub(crate) fn has_missing_glyphs(&self) -> bool {
         self.missing.is_some()
     }
 

@@ -68,6 +68,6 @@ impl CustomerDocument {
         settings: &DocumentSettings,
         fonts: &Fonts,
     ) -> Result<Vec<u8>, DocumentError> {
-        crate::pdf::write_together(self, others, settings, fonts)
+        crate::pdf::write_combined_pdf(self, others, settings, fonts)
     }
 }

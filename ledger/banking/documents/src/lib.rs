@@ -38,11 +38,11 @@ mod tests;
 pub use error::DocumentError;
 pub use fonts::Fonts;
 pub use format::DocumentFormat;
-pub use mail::is_address;
+pub use mail::is_single_email_address;
 pub use model::{CustomerDocument, DocumentColumn, DocumentTable};
-pub use outbox::SentStatements;
+pub use outbox::SentStatementDirectory;
 pub use settings::{DocumentSettings, MailSettings};
 pub use source::DocumentSource;
-pub use statement::StatementDays;
+pub use statement::StatementDateRange;
 
 pub use fen_messages::Language;

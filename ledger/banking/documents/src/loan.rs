@@ -2,7 +2,7 @@
 
 use crate::error::DocumentError;
 use crate::model::{CustomerDocument, DocumentTable};
-use crate::source::{DocumentSource, account_name};
+use crate::source::{DocumentSource, format_account_number};
 use fen_book::AccountId;
 use fen_connection::{ConnectionError, StoredProduct};
 use fen_messages::fill;
@@ -32,7 +32,7 @@ impl LoanWithAccount {
         format_money(self.ledger, minor.0.unsigned_abs())
     }
 
-    fn written_off(&self) -> DocumentError {
+    fn written_off_error(&self) -> DocumentError {
         DocumentError::NothingToReport(message!("error-loan-is-written-off", loan = self.name))
     }
 }
@@ -40,14 +40,14 @@ impl LoanWithAccount {
 impl DocumentSource<'_> {
     /// Looks up a loan for a letter about its instalments, which a write-off has closed.
     pub(crate) fn loan_not_written_off(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
-        let entry = self.any_loan(number)?;
+        let entry = self.fetch_loan_with_account(number)?;
         if entry.loan.state == "written_off" {
-            return Err(entry.written_off());
+            return Err(entry.written_off_error());
         }
         Ok(entry)
     }
 
-    fn any_loan(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
+    fn fetch_loan_with_account(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
         let name = format_id(number);
         let loan = self.connection.loan(number)?;
         let loan =
@@ -86,19 +86,20 @@ impl DocumentSource<'_> {
     /// Returns an error if the loan does not exist or a ledger query fails.
     pub fn build_schedule(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
         let texts = DocumentLabels::of(self.language);
-        let entry = self.any_loan(number)?;
+        let entry = self.fetch_loan_with_account(number)?;
         let loan = &entry.loan;
         let mut document = self.new_addressed_document(entry.account, texts.schedule);
         document.file_name = format!("schedule-{}", entry.name);
         document.add_fact(texts.loan, entry.name.clone());
-        document.add_fact(texts.account, account_name(entry.account));
+        document.add_fact(texts.account, format_account_number(entry.account));
         document.add_fact(texts.drawn, entry.format_with_currency(loan.drawn));
         let today =
             Day::parse(&loan.as_of).map_or_else(|| loan.as_of.clone(), |day| format_day(self.language, day));
         let settles_today = fill!(texts.settles_today, date = today);
         if loan.state == "written_off" {
             // A node of release 0.3.0 does not report the amount.
-            let amount = entry.format_with_currency(loan.recoverable.ok_or_else(|| entry.written_off())?);
+            let amount =
+                entry.format_with_currency(loan.recoverable.ok_or_else(|| entry.written_off_error())?);
             document.add_fact(&settles_today, amount.clone());
             document.text.push(fill!(texts.written_off_text, loan = entry.name, amount));
             return Ok(document);
@@ -109,7 +110,7 @@ impl DocumentSource<'_> {
         }
         document.add_fact(&settles_today, entry.format_with_currency(loan.payoff));
         document.text.extend(self.settings.custom_text("schedule", self.language, &[]));
-        document.table = Some(instalment_table(texts, &entry, loan.instalments.iter()));
+        document.table = Some(build_instalment_table(texts, &entry, loan.instalments.iter()));
         Ok(document)
     }
 
@@ -121,7 +122,7 @@ impl DocumentSource<'_> {
 
 /// Builds the schedule table with totals. The columns for penalties and for amounts paid by third parties or
 /// waived appear only if there are any.
-pub(crate) fn instalment_table<'a>(
+pub(crate) fn build_instalment_table<'a>(
     texts: &DocumentLabels,
     entry: &LoanWithAccount,
     rows: impl Iterator<Item = &'a InstalmentView>,
@@ -160,6 +161,6 @@ pub(crate) fn instalment_table<'a>(
         sums.iter_mut().zip(amounts).for_each(|(sum, amount)| *sum += amount);
         table.rows.push(cells([row.n.to_string(), row.due_on.clone()], amounts));
     }
-    table.push_bold(cells([String::new(), texts.total.to_owned()], &sums));
+    table.push_bold_row(cells([String::new(), texts.total.to_owned()], &sums));
     table
 }

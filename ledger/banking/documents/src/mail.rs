@@ -15,13 +15,13 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 /// The number of characters per line in a message.
-const LINE_LENGTH: usize = 76;
+const LINE_CHARACTERS_MAX: usize = 76;
 /// The MIME boundary. It cannot occur in base64 output.
 const MIME_BOUNDARY: &str = "=_fen_paper";
 
 /// Returns whether `text` is a single e-mail address, with no characters that could start another header line
 /// or add recipients.
-pub fn is_address(text: &str) -> bool {
+pub fn is_single_email_address(text: &str) -> bool {
     let is_plain = |character: char| character.is_ascii_graphic() && !"<>()[],;:\\\"".contains(character);
     let parts: Vec<&str> = text.split('@').collect();
     matches!(parts[..], [name, host] if !name.is_empty() && host.contains('.')) && text.chars().all(is_plain)
@@ -30,12 +30,13 @@ pub fn is_address(text: &str) -> bool {
 /// Encodes bytes as base64, in lines short enough for any mail server.
 fn encode_base64_lines(bytes: &[u8]) -> String {
     let encoded = BASE64.encode(bytes);
-    let lines = encoded.as_bytes().chunks(LINE_LENGTH).map(|line| String::from_utf8_lossy(line) + "\r\n");
+    let lines =
+        encoded.as_bytes().chunks(LINE_CHARACTERS_MAX).map(|line| String::from_utf8_lossy(line) + "\r\n");
     lines.collect()
 }
 
 /// Encodes text in any script for a message header.
-fn encode_header(text: &str) -> String {
+fn encode_mail_header_text(text: &str) -> String {
     // An encoded word is limited to 75 characters and must not split a character.
     let (mut chunks, mut current) = (Vec::new(), String::new());
     for character in text.chars() {
@@ -65,9 +66,9 @@ impl CustomerDocument {
         let text = format!("{}\r\n\r\n{}\r\n", text.unwrap_or_else(default_text), settings.bank);
         let from = match settings.bank.as_str() {
             "" => settings.mail.from.clone(),
-            bank => format!("{} <{}>", encode_header(bank), settings.mail.from),
+            bank => format!("{} <{}>", encode_mail_header_text(bank), settings.mail.from),
         };
-        let (subject, body) = (encode_header(&self.title), encode_base64_lines(text.as_bytes()));
+        let (subject, body) = (encode_mail_header_text(&self.title), encode_base64_lines(text.as_bytes()));
         let (file_name, media_type) =
             (format!("{}.{}", self.file_name, format.extension()), format.media_type());
         let now = jiff::Timestamp::now();
@@ -84,7 +85,7 @@ impl CustomerDocument {
         )
     }
 
-    /// Sends the document to an address. See [`is_address`].
+    /// Sends the document to an address. See [`is_single_email_address`].
     ///
     /// # Errors
     /// Returns an error if no sender address is configured or the mail command does not accept the message.
@@ -95,7 +96,9 @@ impl CustomerDocument {
         settings: &DocumentSettings,
     ) -> Result<(), DocumentError> {
         let mail = &settings.mail;
-        let Some((program, arguments)) = mail.command.split_first().filter(|_| is_address(&mail.from)) else {
+        let Some((program, arguments)) =
+            mail.command.split_first().filter(|_| is_single_email_address(&mail.from))
+        else {
             let hint =
                 "paper.toml: to send mail, set the bank's address: [mail] from = \"statements@bank.example\"";
             return Err(DocumentError::Settings(hint.to_owned()));
@@ -139,7 +142,7 @@ mod tests {
             ("@bank.example", false),
             ("", false),
         ] {
-            assert_eq!(is_address(text), is_valid, "{text}");
+            assert_eq!(is_single_email_address(text), is_valid, "{text}");
         }
     }
 

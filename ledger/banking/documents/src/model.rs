@@ -34,7 +34,7 @@ impl DocumentTable {
         Self { columns: headers.iter().map(column).collect(), ..Self::default() }
     }
 
-    pub(crate) fn push_bold(&mut self, row: Vec<String>) {
+    pub(crate) fn push_bold_row(&mut self, row: Vec<String>) {
         self.bold_rows.push(self.rows.len());
         self.rows.push(row);
     }

@@ -11,14 +11,14 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 /// The index: one line for each file, with its name and the numbers of its customers, separated by spaces.
-const INDEX_FILE: &str = ".customers";
+const CUSTOMER_INDEX_FILE: &str = ".customers";
 
 /// The list of directories, one on each line.
 const DIRECTORIES_FILE: &str = "outboxes";
 
 /// A directory of sent statements.
 #[derive(Clone, Debug)]
-pub struct SentStatements(pub PathBuf);
+pub struct SentStatementDirectory(pub PathBuf);
 
 fn read_if_present(path: &Path) -> io::Result<String> {
     match fs::read_to_string(path) {
@@ -32,7 +32,7 @@ fn append_line(path: &Path, line: &str) -> io::Result<()> {
     File::options().create(true).append(true).open(path)?.write_all(format!("\n{line}").as_bytes())
 }
 
-impl SentStatements {
+impl SentStatementDirectory {
     /// Returns the directories that are registered in the bank's files directory.
     ///
     /// # Errors
@@ -61,15 +61,15 @@ impl SentStatements {
     /// Returns an error if the index cannot be written.
     pub fn record_named_customers(&self, file_name: &str, customers: &BTreeSet<u64>) -> io::Result<()> {
         let numbers: Vec<String> = customers.iter().map(u64::to_string).collect();
-        append_line(&self.0.join(INDEX_FILE), &format!("{file_name} {} ", numbers.join(" ")))
+        append_line(&self.0.join(CUSTOMER_INDEX_FILE), &format!("{file_name} {} ", numbers.join(" ")))
     }
 
     /// Empties each file that names a customer who no longer has an entry in the customer file.
     ///
     /// # Errors
     /// Returns an error if the customer file is unreachable or a file cannot be written.
-    pub fn remove_erased(&self, customers: &dyn CustomerFile) -> io::Result<()> {
-        let index = read_if_present(&self.0.join(INDEX_FILE))?;
+    pub fn empty_erased_customer_files(&self, customers: &dyn CustomerFile) -> io::Result<()> {
+        let index = read_if_present(&self.0.join(CUSTOMER_INDEX_FILE))?;
         let complete_lines = index.lines().filter(|line| line.ends_with(' '));
         let files: Vec<(&str, Vec<u64>)> = complete_lines
             .filter_map(|line| line.split_once(' '))

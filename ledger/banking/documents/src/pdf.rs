@@ -131,7 +131,7 @@ impl PageLayout<'_> {
     }
 
     /// Starts a new page if less than `height` remains on this one.
-    fn ensure_space(&mut self, height: f32) -> bool {
+    fn begin_page_if_needed(&mut self, height: f32) -> bool {
         let overflows = self.y + height > CONTENT_BOTTOM;
         if overflows {
             self.begin_page();
@@ -142,7 +142,7 @@ impl PageLayout<'_> {
     /// Lays out a full-width paragraph.
     fn add_paragraph(&mut self, text: &str, style: TextStyle) {
         for line in self.wrap_text(text, style, CONTENT_WIDTH) {
-            self.ensure_space(style.line_height());
+            self.begin_page_if_needed(style.line_height());
             self.add_text(PAGE_MARGIN, self.y, style, line);
             self.y += style.line_height();
         }
@@ -172,7 +172,7 @@ impl PageLayout<'_> {
         let (name_style, style) = (TextStyle::muted(9.5), TextStyle::plain(9.5));
         for (name, value) in facts {
             let lines = self.wrap_text(value, style, CONTENT_WIDTH - FACT_LABEL_WIDTH);
-            self.ensure_space(style.line_height() * count_as_f32(lines.len()));
+            self.begin_page_if_needed(style.line_height() * count_as_f32(lines.len()));
             self.add_text(PAGE_MARGIN, self.y, name_style, name.clone());
             for line in lines {
                 self.add_text(PAGE_MARGIN + FACT_LABEL_WIDTH, self.y, style, line);
@@ -185,14 +185,14 @@ impl PageLayout<'_> {
     fn add_table(&mut self, table: &DocumentTable) {
         let style = if table.columns.len() > 6 { TextStyle::plain(8.0) } else { TextStyle::plain(8.5) };
         let (widths, style) = self.fit_columns(table, style);
-        self.table_header(table, &widths, style);
+        self.add_table_header(table, &widths, style);
         for (row_index, row) in table.rows.iter().enumerate() {
             let style = TextStyle { is_bold: table.bold_rows.contains(&row_index), ..style };
             let cells: Vec<Vec<String>> =
                 row.iter().zip(&widths).map(|(cell, width)| self.wrap_text(cell, style, *width)).collect();
             let height = style.line_height() * count_as_f32(cells.iter().map(Vec::len).max().unwrap_or(1));
-            if self.ensure_space(height + 5.0) {
-                self.table_header(table, &widths, TextStyle { is_bold: false, ..style });
+            if self.begin_page_if_needed(height + 5.0) {
+                self.add_table_header(table, &widths, TextStyle { is_bold: false, ..style });
             }
             self.y += 2.5;
             self.add_row_cells(table, &widths, style, cells);
@@ -202,7 +202,7 @@ impl PageLayout<'_> {
         self.y += 12.0;
     }
 
-    fn table_header(&mut self, table: &DocumentTable, widths: &[f32], style: TextStyle) {
+    fn add_table_header(&mut self, table: &DocumentTable, widths: &[f32], style: TextStyle) {
         let style = TextStyle { is_bold: true, ..style };
         let cells: Vec<Vec<String>> = table
             .columns
@@ -211,7 +211,7 @@ impl PageLayout<'_> {
             .map(|(column, width)| self.wrap_text(&column.name, style, *width))
             .collect();
         let height = style.line_height() * count_as_f32(cells.iter().map(Vec::len).max().unwrap_or(1));
-        self.ensure_space(height + 24.0);
+        self.begin_page_if_needed(height + 24.0);
         self.add_row_cells(table, widths, style, cells);
         self.y += height + 3.0;
         self.add_horizontal_rule(0.8);
@@ -293,11 +293,11 @@ pub(crate) fn write(
     settings: &DocumentSettings,
     fonts: &Fonts,
 ) -> Result<Vec<u8>, DocumentError> {
-    write_together(content, &[], settings, fonts)
+    write_combined_pdf(content, &[], settings, fonts)
 }
 
 /// Renders documents as one PDF, which has the title of the first. Each starts on a new page.
-pub(crate) fn write_together(
+pub(crate) fn write_combined_pdf(
     first: &CustomerDocument,
     others: &[CustomerDocument],
     settings: &DocumentSettings,
@@ -336,7 +336,7 @@ fn add_pages(
         layout.add_paragraph(text, TextStyle::plain(9.5));
         layout.y += 6.0;
     }
-    if layout.glyphs.has_missing() {
+    if layout.glyphs.has_missing_glyphs() {
         layout.add_paragraph(DocumentLabels::of(content.language).unprintable, TextStyle::muted(8.5));
     }
     add_footers(&mut layout, content, settings);
@@ -371,12 +371,12 @@ fn draw_element(document: &mut PdfDocument, glyphs: &mut GlyphCache<'_>, element
             let grey = if thickness < 0.5 { 170 } else { 40 };
             document.fill_rectangle((PAGE_MARGIN, y), (CONTENT_WIDTH, thickness), grey);
         }
-        PageElement::Text { x, y, style, text } => write_text(document, glyphs, (x, y), style, &text),
+        PageElement::Text { x, y, style, text } => draw_text_runs(document, glyphs, (x, y), style, &text),
     }
 }
 
 /// Draws a line of text as consecutive runs, one per font.
-fn write_text(
+fn draw_text_runs(
     document: &mut PdfDocument,
     glyphs: &mut GlyphCache<'_>,
     (mut x, y): (f32, f32),
@@ -470,7 +470,7 @@ mod tests {
             let headers: Vec<&str> = ["Date", "Details"].into_iter().chain(vec![">Paid"; amounts]).collect();
             let mut table = DocumentTable::with_headers(&headers);
             let row: Vec<&str> = [date, text.as_str()].into_iter().chain(vec![amount; amounts]).collect();
-            table.push_bold(row.into_iter().map(str::to_owned).collect());
+            table.push_bold_row(row.into_iter().map(str::to_owned).collect());
             let mut layout = PageLayout {
                 glyphs: GlyphCache::new(&fonts),
                 pages: vec![Vec::new()],

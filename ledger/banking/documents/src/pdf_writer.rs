@@ -37,7 +37,7 @@ struct UsedGlyphs {
 }
 
 impl UsedGlyphs {
-    fn glyph_id(&mut self, character: char, glyph: Glyph) -> u16 {
+    fn register_glyph(&mut self, character: char, glyph: Glyph) -> u16 {
         let glyph_id = self.remapper.remap(glyph.id);
         if usize::from(glyph_id) > self.characters.len() {
             self.characters.push((character, glyph.advance));
@@ -64,17 +64,17 @@ impl RefAllocator {
     }
 }
 
-fn render_error(cause: impl std::fmt::Display) -> DocumentError {
+fn to_render_error(cause: impl std::fmt::Display) -> DocumentError {
     DocumentError::Render(cause.to_string())
 }
 
 fn compress(data: &[u8]) -> Result<Vec<u8>, DocumentError> {
     let mut encoder = ZlibEncoder::new(Vec::new(), Compression::default());
-    encoder.write_all(data).and_then(|()| encoder.finish()).map_err(render_error)
+    encoder.write_all(data).and_then(|()| encoder.finish()).map_err(to_render_error)
 }
 
 /// Returns the resource name by which pages refer to a font.
-fn resource_name(face: FaceKind) -> String {
+fn font_resource_name(face: FaceKind) -> String {
     match face {
         FaceKind::Regular => "Regular".to_owned(),
         FaceKind::Bold => "Bold".to_owned(),
@@ -113,14 +113,16 @@ impl PdfDocument {
         let used = self.fonts.entry(face).or_default();
         let glyph_ids: Vec<u8> = run
             .iter()
-            .flat_map(|(character, glyph)| used.glyph_id(*character, *glyph).to_be_bytes())
+            .flat_map(|(character, glyph)| used.register_glyph(*character, *glyph).to_be_bytes())
             .collect();
         let page = self.current_page();
         let mode = if is_synthetic_bold { TextRenderingMode::FillStroke } else { TextRenderingMode::Fill };
         page.set_fill_gray(grey_fraction(grey))
             .set_stroke_gray(grey_fraction(grey))
             .set_line_width(size * 0.02);
-        page.begin_text().set_text_rendering_mode(mode).set_font(Name(resource_name(face).as_bytes()), size);
+        page.begin_text()
+            .set_text_rendering_mode(mode)
+            .set_font(Name(font_resource_name(face).as_bytes()), size);
         page.set_text_matrix([1.0, 0.0, 0.0, 1.0, x, PAGE_SIZE_POINTS.1 - y])
             .show(Str(&glyph_ids))
             .end_text();
@@ -140,7 +142,7 @@ impl PdfDocument {
         let (catalog, tree, info_ref) = (refs.next(), refs.next(), refs.next());
         let mut embedded = Vec::new();
         for (face, used) in &self.fonts {
-            let file = fonts.file(*face).ok_or_else(|| render_error("a font is missing"))?;
+            let file = fonts.file(*face).ok_or_else(|| to_render_error("a font is missing"))?;
             let font = refs.next();
             embed_font_subset(&mut pdf, &mut refs, font, used, (&file.data[..], file.index))?;
             embedded.push((*face, font));
@@ -157,10 +159,10 @@ impl PdfDocument {
             let mut resources = page.resources();
             let mut font_resources = resources.fonts();
             for (face, font) in &embedded {
-                font_resources.pair(Name(resource_name(*face).as_bytes()), *font);
+                font_resources.pair(Name(font_resource_name(*face).as_bytes()), *font);
             }
         }
-        let count = i32::try_from(kids.len()).map_err(render_error)?;
+        let count = i32::try_from(kids.len()).map_err(to_render_error)?;
         pdf.pages(tree).kids(kids).count(count);
         pdf.catalog(catalog).pages(tree).lang(TextStr(info.language));
         pdf.document_info(info_ref).title(TextStr(info.title)).creator(TextStr("Fen"));
@@ -176,14 +178,14 @@ fn embed_font_subset(
     used: &UsedGlyphs,
     (data, index): (&[u8], u32),
 ) -> Result<(), DocumentError> {
-    let face = Face::parse(data, index).map_err(render_error)?;
-    let subset = subsetter::subset(data, index, &used.remapper).map_err(render_error)?;
+    let face = Face::parse(data, index).map_err(to_render_error)?;
+    let subset = subsetter::subset(data, index, &used.remapper).map_err(to_render_error)?;
     // For CFF fonts, viewers expect only the bare CFF table.
     let cff_or_cid_font =
         ttf_parser::RawFace::parse(&subset, 0).ok().and_then(|subset| subset.table(Tag::from_bytes(b"CFF ")));
     let (is_cff, subset) = (cff_or_cid_font.is_some(), compress(cff_or_cid_font.unwrap_or(&subset))?);
     let (cff_or_cid_font, descriptor, stream, unicode) = (refs.next(), refs.next(), refs.next(), refs.next());
-    let name = format!("FENPDF+{}", base_name(&face));
+    let name = format!("FENPDF+{}", font_postscript_name(&face));
     let name = Name(name.as_bytes());
     pdf.type0_font(font)
         .base_font(name)
@@ -198,7 +200,7 @@ fn embed_font_subset(
     }
     cid_font.widths().consecutive(1, used.characters.iter().map(|(_, advance)| advance * 1_000.0));
     cid_font.finish();
-    write_descriptor(pdf, (descriptor, stream), name, &face, is_cff);
+    write_font_descriptor(pdf, (descriptor, stream), name, &face, is_cff);
     let mut file = pdf.stream(stream, &subset);
     file.filter(Filter::FlateDecode);
     if is_cff {
@@ -214,7 +216,7 @@ fn embed_font_subset(
 }
 
 /// Writes the font descriptor, whose overall metrics viewers use if they cannot render the font.
-fn write_descriptor(
+fn write_font_descriptor(
     pdf: &mut Pdf,
     (descriptor, stream): (Ref, Ref),
     name: Name<'_>,
@@ -242,7 +244,7 @@ fn write_descriptor(
 }
 
 /// Returns the PostScript name, such as `NotoSans-Regular`.
-fn base_name(face: &Face<'_>) -> String {
+fn font_postscript_name(face: &Face<'_>) -> String {
     let name = font_names(face, name_id::POST_SCRIPT_NAME).next().unwrap_or_default();
     name.chars().filter(|character| character.is_ascii_alphanumeric() || *character == '-').collect()
 }

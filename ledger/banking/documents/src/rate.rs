@@ -1,9 +1,9 @@
 //! Rate change notices for loans and interest-bearing accounts.
 
 use crate::error::DocumentError;
-use crate::loan::instalment_table;
+use crate::loan::build_instalment_table;
 use crate::model::CustomerDocument;
-use crate::source::{DocumentSource, account_name};
+use crate::source::{DocumentSource, format_account_number};
 use fen_book::AccountId;
 use fen_deposits::{AnnualRate, Deposit, DepositTerms, RateChange, Tier, TierRule};
 use fen_json::deposit_terms::parse_terms;
@@ -23,7 +23,11 @@ impl DocumentSource<'_> {
     /// # Errors
     /// Returns an error if the loan does not exist, had another rate on that date, is still to be repriced by that
     /// date, or a ledger query fails.
-    pub fn loan_rate(&self, number: u128, from: Option<Day>) -> Result<CustomerDocument, DocumentError> {
+    pub fn build_loan_rate_notice(
+        &self,
+        number: u128,
+        from: Option<Day>,
+    ) -> Result<CustomerDocument, DocumentError> {
         let texts = DocumentLabels::of(self.language);
         let entry = self.loan_not_written_off(number)?;
         let rate = self.format_rate(&entry.loan);
@@ -37,7 +41,7 @@ impl DocumentSource<'_> {
             let message = message!("error-loan-rate-applies-from", loan = entry.name, date);
             return Err(DocumentError::NothingToReport(message));
         }
-        if let Some(on) = self.pending_repricing(&entry.loan)?.filter(|on| *on <= from) {
+        if let Some(on) = self.pending_repricing_date(&entry.loan)?.filter(|on| *on <= from) {
             let message = message!("cli-loan-repriced", product = entry.loan.product_id, from = on);
             return Err(DocumentError::NothingToReport(message));
         }
@@ -56,13 +60,13 @@ impl DocumentSource<'_> {
         }
         let first = from.to_string();
         let upcoming = entry.loan.instalments.iter().filter(|row| row.due_on >= first);
-        document.table = Some(instalment_table(texts, &entry, upcoming));
+        document.table = Some(build_instalment_table(texts, &entry, upcoming));
         Ok(document)
     }
 
     /// Returns the date of the product's latest repricing, if it is today or later and may change the loan's rate.
     /// The loan shows the new rate and instalments only after the day-end of that date.
-    fn pending_repricing(&self, loan: &LoanResponse) -> Result<Option<Day>, DocumentError> {
+    fn pending_repricing_date(&self, loan: &LoanResponse) -> Result<Option<Day>, DocumentError> {
         if loan.state != "active" {
             return Ok(None);
         }
@@ -89,13 +93,13 @@ impl DocumentSource<'_> {
     ///
     /// # Errors
     /// Returns an error if the account earns no interest or a ledger query fails.
-    pub fn deposit_rate(
+    pub fn build_deposit_rate_notice(
         &self,
         account: AccountId,
         from: Option<Day>,
     ) -> Result<CustomerDocument, DocumentError> {
         let texts = DocumentLabels::of(self.language);
-        let name = account_name(account);
+        let name = format_account_number(account);
         let no_rate =
             || DocumentError::NothingToReport(message!("error-account-has-no-interest-rate", account = name));
         let deposit = agreement::latest_deposit(self.connection, account)?.ok_or_else(no_rate)?;

@@ -3,7 +3,7 @@
 use crate::error::DocumentError;
 use crate::model::CustomerDocument;
 use crate::postings::merge_loan_event_lines;
-use crate::source::{DocumentSource, account_name};
+use crate::source::{DocumentSource, format_account_number};
 use crate::statement::is_customer_account;
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id, reversed_payment_id};
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
@@ -57,13 +57,13 @@ impl DocumentSource<'_> {
         let mut document = self.new_addressed_document(if is_by_customer { from } else { to }, title);
         document.file_name = format!("receipt-{}", format_id(payment.get()));
         if let Some(reversal) = reversal {
-            let date = self.booking_date(&reversal)?;
+            let date = self.format_booking_date(&reversal)?;
             document.text.push(fill!(texts.reversed_by, date, payment = format_id(reversal.id.get())));
         } else if is_reversed {
             document.text.push(texts.reversed.to_owned());
         }
         let (ledger, minor) = (transfer.ledger.get(), self.amount_paid(&transfer)?);
-        document.add_fact(texts.made_on, self.booking_date(&transfer)?);
+        document.add_fact(texts.made_on, self.format_booking_date(&transfer)?);
         document.add_fact(texts.amount, format_money(ledger, minor));
         document.add_fact(texts.in_words, spell_amount(self.language, ledger, minor));
         document.add_fact(texts.from, self.format_party(from));
@@ -76,7 +76,7 @@ impl DocumentSource<'_> {
         } else if let Some(original) = reversed_payment_id(&transfer) {
             document.add_fact(texts.what, fill!(texts.reversal_of, payment = format_id(original.get())));
         } else {
-            document.add_fact(texts.what, self.transfer_kind(&transfer));
+            document.add_fact(texts.what, self.describe_transfer_kind(&transfer));
         }
         document.add_fact(texts.number, format_id(transfer.id.get()));
         document.closing.extend(self.settings.custom_text("receipt", self.language, &[]));
@@ -157,7 +157,7 @@ impl DocumentSource<'_> {
 
     /// Formats the date under which the statement lists a transfer: the business date, or the calendar date
     /// until the bank's first business day starts.
-    fn booking_date(&self, transfer: &Transfer) -> Result<String, DocumentError> {
+    fn format_booking_date(&self, transfer: &Transfer) -> Result<String, DocumentError> {
         let mut day = i32::try_from(transfer.timestamp.get() / NANOSECONDS_PER_DAY).ok();
         if self.connection.day_end_status()?.business_date.is_some() {
             let booked_on = |account_id| -> Result<Option<i32>, ConnectionError> {
@@ -183,8 +183,8 @@ impl DocumentSource<'_> {
         let holder = customer::customer_number(account.get());
         let name = self.customers.and_then(|file| file.lookup_names(&[holder]).ok()?.remove(&holder));
         match name {
-            Some(name) => format!("{name}, {}", account_name(account)),
-            None => self.unnamed_holder_label(account, &self.internal_accounts(&[holder])),
+            Some(name) => format!("{name}, {}", format_account_number(account)),
+            None => self.unnamed_holder_label(account, &self.find_internal_account_numbers(&[holder])),
         }
     }
 }

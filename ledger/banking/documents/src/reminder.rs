@@ -1,9 +1,9 @@
 //! The reminder letter for a borrower in arrears, on a loan with instalments or on a takings loan.
 
 use crate::error::DocumentError;
-use crate::loan::{LoanWithAccount, instalment_table};
+use crate::loan::{LoanWithAccount, build_instalment_table};
 use crate::model::CustomerDocument;
-use crate::source::{DocumentSource, account_name};
+use crate::source::{DocumentSource, format_account_number};
 use fen_book::{Account, AccountFlags, AccountId};
 use fen_connection::{ConnectionError, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
@@ -34,38 +34,39 @@ impl DocumentSource<'_> {
     /// Returns an error if the loan does not exist or is written off, nothing is past due, or a ledger query fails.
     pub fn build_reminder(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
         match self.loan_not_written_off(number) {
-            Err(missing @ DocumentError::NotFound(_)) => {
-                self.takings_reminder(&takings::find_takings_loan(self.connection, number)?.ok_or(missing)?)
-            }
-            entry => self.instalment_reminder(&entry?),
+            Err(missing @ DocumentError::NotFound(_)) => self.build_takings_reminder(
+                &takings::find_takings_loan(self.connection, number)?.ok_or(missing)?,
+            ),
+            entry => self.build_instalment_reminder(&entry?),
         }
     }
 
-    fn instalment_reminder(&self, entry: &LoanWithAccount) -> Result<CustomerDocument, DocumentError> {
+    fn build_instalment_reminder(&self, entry: &LoanWithAccount) -> Result<CustomerDocument, DocumentError> {
         let loan = &entry.loan;
-        let mut document = self.reminder_letter(&OverdueLoan {
+        let mut document = self.build_reminder_letter(&OverdueLoan {
             name: entry.name.clone(),
             account: entry.account,
             ledger: entry.ledger,
             overdue: loan.overdue.total().0,
             days_past_due: loan.days_past_due,
             as_of: Day::parse(&loan.as_of),
-            is_collected: loan.auto_debit == Some(true) && self.open_account(entry.account)?.is_some(),
+            is_collected: loan.auto_debit == Some(true)
+                && self.find_account_if_open(entry.account)?.is_some(),
         })?;
         let overdue =
             loan.instalments.iter().filter(|row| row.due_on < loan.as_of && row.outstanding.total().0 > 0);
-        document.table = Some(instalment_table(DocumentLabels::of(self.language), entry, overdue));
+        document.table = Some(build_instalment_table(DocumentLabels::of(self.language), entry, overdue));
         Ok(document)
     }
 
-    fn takings_reminder(&self, loan: &TakingsLoanResponse) -> Result<CustomerDocument, DocumentError> {
+    fn build_takings_reminder(&self, loan: &TakingsLoanResponse) -> Result<CustomerDocument, DocumentError> {
         let name = format_id(loan.id.0);
         if loan.state == "written_off" {
             return Err(DocumentError::NothingToReport(message!("error-loan-is-written-off", loan = name)));
         }
         let account = AccountId::new(loan.account_id.0);
         let today = self.connection.day_end_status()?.business_date;
-        let mut document = self.reminder_letter(&OverdueLoan {
+        let mut document = self.build_reminder_letter(&OverdueLoan {
             name,
             account,
             ledger: loan.ledger,
@@ -84,7 +85,7 @@ impl DocumentSource<'_> {
     /// Returns whether day-end is known to collect all arrears of a takings loan once they are paid in. It uses no
     /// overdraft and no reserved or held funds, so the balance must already cover those.
     fn collects_takings_arrears(&self, id: AccountId) -> Result<bool, DocumentError> {
-        let Some(account) = self.open_account(id)? else { return Ok(false) };
+        let Some(account) = self.find_account_if_open(id)? else { return Ok(false) };
         let agreements = match self.connection.run_report(report_query::Rules(vec![id])) {
             Err(ConnectionError::Rejected(_)) => return Ok(false),
             agreements => agreements?.pop().flatten(),
@@ -97,11 +98,11 @@ impl DocumentSource<'_> {
     }
 
     /// Looks up an account. Returns `None` if it is closed.
-    fn open_account(&self, id: AccountId) -> Result<Option<Account>, DocumentError> {
+    fn find_account_if_open(&self, id: AccountId) -> Result<Option<Account>, DocumentError> {
         Ok(self.connection.account(id)?.filter(|account| !account.flags.contains(AccountFlags::CLOSED)))
     }
 
-    fn reminder_letter(&self, loan: &OverdueLoan) -> Result<CustomerDocument, DocumentError> {
+    fn build_reminder_letter(&self, loan: &OverdueLoan) -> Result<CustomerDocument, DocumentError> {
         if loan.overdue <= 0 {
             return Err(DocumentError::NothingToReport(message!(
                 "error-loan-is-not-past-due",
@@ -115,7 +116,7 @@ impl DocumentSource<'_> {
         let (amount, days) =
             (format_money(loan.ledger, loan.overdue.unsigned_abs()), loan.days_past_due.to_string());
         let (account, name) =
-            (account_name(loan.account), document.holder.first().cloned().unwrap_or_default());
+            (format_account_number(loan.account), document.holder.first().cloned().unwrap_or_default());
         let day = loan.as_of.map_or_else(String::new, |day| format_day(self.language, day));
         document.add_fact(texts.made_on, day.clone());
         document.add_fact(texts.loan, loan.name.clone());

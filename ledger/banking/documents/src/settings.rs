@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 /// The name of the settings file.
 const SETTINGS_FILE_NAME: &str = "paper.toml";
 /// The environment variable that overrides the path of the settings file.
-const FILE_VARIABLE: &str = "FEN_PAPER_CONFIG";
+const SETTINGS_PATH_ENV_VAR: &str = "FEN_PAPER_CONFIG";
 
 /// Settings for outgoing mail.
 #[derive(Clone, PartialEq, Eq, Deserialize, Debug)]
@@ -69,7 +69,7 @@ impl DocumentSettings {
     /// # Errors
     /// See [`DocumentSettings::read`].
     pub fn read_from_dir(files: &Path) -> Result<Self, DocumentError> {
-        let override_path = std::env::var_os(FILE_VARIABLE).filter(|file| !file.is_empty());
+        let override_path = std::env::var_os(SETTINGS_PATH_ENV_VAR).filter(|file| !file.is_empty());
         Self::read(&override_path.map_or_else(|| files.join(SETTINGS_FILE_NAME), PathBuf::from))
     }
 

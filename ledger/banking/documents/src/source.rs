@@ -52,7 +52,7 @@ impl DocumentSource<'_> {
 }
 
 /// Formats an account id for documents, as customer number and account number if the id is composed of them.
-pub(crate) fn account_name(account: AccountId) -> String {
+pub(crate) fn format_account_number(account: AccountId) -> String {
     let (holder, number) = (account.get() >> 64, account.get() & u128::from(u64::MAX));
     let is_short = holder > 0 && holder < u128::from(u64::MAX) && (1..=999_999).contains(&number);
     if is_short { format!("{holder}/{number}") } else { format_id(account.get()) }

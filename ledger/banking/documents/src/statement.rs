@@ -3,7 +3,7 @@
 use crate::error::DocumentError;
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::postings::merge_loan_event_lines;
-use crate::source::{DocumentSource, account_name};
+use crate::source::{DocumentSource, format_account_number};
 use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags};
 use fen_customers::text_key;
 use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementLine, StatementQuery, Timestamp};
@@ -20,13 +20,13 @@ use fen_workflows::language::localize_term;
 use std::collections::{BTreeSet, HashMap};
 
 /// The number of lines fetched per query.
-const PAGE_LINES: u32 = 8_000;
+const LINES_PER_QUERY: u32 = 8_000;
 /// The maximum number of lines in a document. Longer statements must be exported instead.
-const LINES_MAX: usize = 200_000;
+const STATEMENT_LINES_MAX: usize = 200_000;
 const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 /// The first and last day of a statement, inclusive.
-pub type StatementDays = (Option<Day>, Option<Day>);
+pub type StatementDateRange = (Option<Day>, Option<Day>);
 
 impl DocumentSource<'_> {
     /// Builds the statement of an account.
@@ -36,14 +36,14 @@ impl DocumentSource<'_> {
     pub fn build_statement(
         &self,
         account: AccountId,
-        days: StatementDays,
+        days: StatementDateRange,
     ) -> Result<CustomerDocument, DocumentError> {
         let labels = DocumentLabels::of(self.language);
         let statement = self.fetch_lines(account, days)?;
         let ledger = statement.account.ledger.get();
         let mut document = self.new_addressed_document(account, labels.statement);
-        document.file_name = file_name(account, days);
-        document.add_fact(labels.account, account_name(account));
+        document.file_name = statement_file_name(account, days);
+        document.add_fact(labels.account, format_account_number(account));
         document.add_fact(labels.customer_number, customer::customer_number(account.get()).to_string());
         document.add_fact(labels.currency, currency(ledger));
         document.add_fact(labels.period, self.format_period(days));
@@ -80,7 +80,7 @@ impl DocumentSource<'_> {
         let row = |name: &str, balance: String| {
             vec![String::new(), name.to_owned(), String::new(), String::new(), balance]
         };
-        table.push_bold(row(labels.opening, net(statement.opening)));
+        table.push_bold_row(row(labels.opening, net(statement.opening)));
         let descriptions = self.describe_lines(account, &posted_lines, &mut document.named_customers);
         table.rows.extend(
             posted_lines
@@ -88,13 +88,13 @@ impl DocumentSource<'_> {
                 .zip(descriptions)
                 .map(|(line, text)| format_statement_row(account, ledger, line, text)),
         );
-        table.push_bold(row(labels.closing, net(statement.closing)));
+        table.push_bold_row(row(labels.closing, net(statement.closing)));
         document.table = Some(table);
         Ok(document)
     }
 
     /// Formats the period, for example `1 March 2026 to 31 March 2026`.
-    fn format_period(&self, days: StatementDays) -> String {
+    fn format_period(&self, days: StatementDateRange) -> String {
         let labels = DocumentLabels::of(self.language);
         let day = |day: Option<Day>| day.map_or_else(|| "…".to_owned(), |day| format_day(self.language, day));
         if days == (None, None) {
@@ -108,7 +108,7 @@ impl DocumentSource<'_> {
     fn fetch_lines(
         &self,
         account: AccountId,
-        (first, last): StatementDays,
+        (first, last): StatementDateRange,
     ) -> Result<Statement, DocumentError> {
         let bound = |day: Option<Day>, default: Day| BusinessDate::new(day.unwrap_or(default).number());
         let (first, last) = (bound(first, Day::MIN), bound(last, Day::MAX));
@@ -127,20 +127,23 @@ impl DocumentSource<'_> {
             period,
             direction: Direction::OldestFirst,
             after: None,
-            limit: PAGE_LINES,
+            limit: LINES_PER_QUERY,
         };
         let missing = || {
-            DocumentError::NotFound(message!("error-account-does-not-exist", account = account_name(account)))
+            DocumentError::NotFound(message!(
+                "error-account-does-not-exist",
+                account = format_account_number(account)
+            ))
         };
         let (mut statement, mut next) = self.connection.statement(request, None)?.ok_or_else(missing)?;
-        while let Some(after) = next.filter(|_| statement.lines.len() < LINES_MAX) {
+        while let Some(after) = next.filter(|_| statement.lines.len() < STATEMENT_LINES_MAX) {
             let (page, next_cursor) = self.connection.statement(request, Some(after))?.ok_or_else(missing)?;
             statement.lines.extend(page.lines);
             statement.faults.extend(page.faults);
             next = next_cursor;
         }
-        if statement.lines.len() >= LINES_MAX {
-            let message = message!("error-too-many-entries", limit = LINES_MAX);
+        if statement.lines.len() >= STATEMENT_LINES_MAX {
+            let message = message!("error-too-many-entries", limit = STATEMENT_LINES_MAX);
             return Err(DocumentError::NothingToReport(message));
         }
         for line in statement.lines.iter_mut().filter(|_| uses_calendar_days) {
@@ -174,7 +177,7 @@ impl DocumentSource<'_> {
             self.customers.and_then(|file| file.lookup_names(&counterparties).ok()).unwrap_or_default();
         named.extend(names.keys());
         counterparties.retain(|number| !names.contains_key(number));
-        let internal_accounts = self.internal_accounts(&counterparties);
+        let internal_accounts = self.find_internal_account_numbers(&counterparties);
         let text = |(index, line): (usize, &&StatementLine)| {
             let transfer = &line.transfer;
             let info =
@@ -193,7 +196,7 @@ impl DocumentSource<'_> {
                     .then(|| self.unnamed_holder_label(counterparty, &internal_accounts))
             });
             let purpose = file_purpose.or_else(|| manual_purposes.get(index).cloned().flatten());
-            let kind = self.transfer_kind(transfer);
+            let kind = self.describe_transfer_kind(transfer);
             let is_plain = kind == labels.payment;
             let parts = [Some(kind).filter(|_| !is_plain || (!is_known && purpose.is_none())), name, purpose];
             parts.into_iter().chain([mandate, creditor]).flatten().collect::<Vec<_>>().join(", ")
@@ -203,7 +206,7 @@ impl DocumentSource<'_> {
 
     /// Returns the customer numbers that are internal accounts of the bank, such as its cash account. Returns
     /// none if the lookup fails.
-    pub(crate) fn internal_accounts(&self, numbers: &[u64]) -> BTreeSet<u64> {
+    pub(crate) fn find_internal_account_numbers(&self, numbers: &[u64]) -> BTreeSet<u64> {
         let ids = numbers.iter().map(|number| AccountId::new(u128::from(*number))).collect();
         let accounts = self.connection.accounts(ids).unwrap_or_default();
         let is_internal =
@@ -219,14 +222,14 @@ impl DocumentSource<'_> {
         internal_accounts: &BTreeSet<u64>,
     ) -> String {
         if !u64::try_from(account.get()).is_ok_and(|number| internal_accounts.contains(&number)) {
-            return account_name(account);
+            return format_account_number(account);
         }
         let bank = &self.settings.bank;
         if bank.is_empty() { DocumentLabels::of(self.language).banks_loans.to_owned() } else { bank.clone() }
     }
 
     /// Returns a short description of a transfer's type.
-    pub(crate) fn transfer_kind(&self, transfer: &Transfer) -> String {
+    pub(crate) fn describe_transfer_kind(&self, transfer: &Transfer) -> String {
         let labels = DocumentLabels::of(self.language);
         if let Some(event) = fen_ledger::loan_posting(transfer) {
             let loan = fen_workflows::formatting::format_id(transfer.user_data_128);
@@ -278,8 +281,8 @@ fn format_statement_row(account: AccountId, ledger: u32, line: &StatementLine, t
 
 /// Returns a name such as `statement-1001-2026-03-01-2026-03-31`, or `statement-1001-2026-03` for a full
 /// month.
-fn file_name(account: AccountId, (first, last): StatementDays) -> String {
-    let account = account_name(account).replace('/', "-");
+fn statement_file_name(account: AccountId, (first, last): StatementDateRange) -> String {
+    let account = format_account_number(account).replace('/', "-");
     let month = first.zip(last).filter(|(first, last)| {
         let next = last.plus_days(1);
         first.ymd().2 == 1 && next.is_some_and(|next| next.ymd().2 == 1 && first.plus_months(1) == Some(next))
@@ -300,10 +303,10 @@ mod tests {
     #[test]
     fn file_name_contains_account_and_month() {
         let day = |text| Day::parse(text);
-        let named = |from, to| file_name(AccountId::new(1001), (day(from), day(to)));
+        let named = |from, to| statement_file_name(AccountId::new(1001), (day(from), day(to)));
         assert_eq!(named("2026-02-01", "2026-02-28"), "statement-1001-2026-02");
         assert_eq!(named("2026-02-01", "2026-02-27"), "statement-1001-2026-02-01-2026-02-27");
         let internal = AccountId::new(1_001 << 64 | 2);
-        assert_eq!(file_name(internal, (None, None)), "statement-1001-2");
+        assert_eq!(statement_file_name(internal, (None, None)), "statement-1001-2");
     }
 }

@@ -79,11 +79,11 @@ const LEGAL_FORMS: [(LegalForm, &str); 5] = [
 ];
 
 /// Legal forms that are also personal names or syllables, and so count only at the end of a name.
-const TRAILING_FORMS: &str =
+const TRAILING_LEGAL_FORMS: &str =
     "ab as asa pat prat sa sae sal sasu se sia spa too doo lda gongsi ad ae ca dd na ou ike est ev eg";
 
 /// The words of long legal forms. Each group has the spelling in [`LEGAL_FORMS`], and then the beginnings of others.
-const FORM_SPELLINGS: [(&str, &[&str]); 9] = [
+const LEGAL_FORM_SPELLINGS: [(&str, &[&str]); 9] = [
     ("obshchestvo", &["obshch", "obsch", "obshest", "obshh", "obchtch", "obsest", "tavaryst"]),
     ("aktsionernoe", &["aktsionerno", "akcionerno", "aktsyyanern", "aktsyianern", "aktsyjanern"]),
     ("otkrytoe", &["otkryto", "otkrito", "adkryta"]),
@@ -115,7 +115,8 @@ const NAME_PARTICLES: &str = "al el ul ad ar as ash az bin bint ibn ben binti va
 const BUSINESS_WORDS: &str = include_str!("dictionary/business_words.txt");
 
 /// Business words that are often left out of an organisation's name.
-const OPTIONAL_WORDS: &str = "group holding international enterprise concern firm general republic branch";
+const OPTIONAL_BUSINESS_WORDS: &str =
+    "group holding international enterprise concern firm general republic branch";
 
 /// Groups of personal names that denote the same person but differ by more than their spelling.
 const NAME_VARIANTS: &str = include_str!("dictionary/name_variants.txt");
@@ -135,7 +136,7 @@ const NUMBER_SPELLINGS: &str = "1 one first 1st, 2 ii two second 2nd, 3 iii thre
     14 xiv, 15 xv, 16 xvi, 17 xvii, 18 xviii, 19 xix, 20 xx, jr junior jnr, sr senior snr";
 
 /// Roman numerals that are also initials or syllables, and so count only in the name of an organisation.
-const AMBIGUOUS_NUMBERS: &str = "1 i, 5 v, 6 vi, 10 x, 11 xi";
+const AMBIGUOUS_ROMAN_NUMERALS: &str = "1 i, 5 v, 6 vi, 10 x, 11 xi";
 
 /// A map from each word of a group to the group's first word.
 type WordGroups = LazyLock<HashMap<&'static str, &'static str>>;
@@ -153,7 +154,7 @@ fn contains(words: &WordGroups, word: &str) -> bool {
 }
 
 /// Returns the longest legal form with which `words` begin, and its number of words.
-pub(crate) fn legal_form(words: &[&str]) -> Option<(LegalForm, usize)> {
+pub(crate) fn match_leading_legal_form(words: &[&str]) -> Option<(LegalForm, usize)> {
     type LegalFormPhrases = HashMap<&'static str, Vec<(LegalForm, Vec<&'static str>)>>;
     static BY_FIRST_WORD: LazyLock<LegalFormPhrases> = LazyLock::new(|| {
         let mut phrases = LegalFormPhrases::new();
@@ -164,18 +165,18 @@ pub(crate) fn legal_form(words: &[&str]) -> Option<(LegalForm, usize)> {
         }
         phrases
     });
-    static TRAILING: WordGroups = LazyLock::new(|| parse_word_groups(TRAILING_FORMS));
+    static TRAILING: WordGroups = LazyLock::new(|| parse_word_groups(TRAILING_LEGAL_FORMS));
     let phrases = BY_FIRST_WORD.get(words.first()?)?.iter().filter(|(_, phrase)| words.starts_with(phrase));
     let (form, phrase) = phrases.max_by_key(|(_, phrase)| phrase.len())?;
     let is_misplaced = phrase.len() == 1 && words.len() > 1 && contains(&TRAILING, phrase[0]);
     (!is_misplaced).then_some((*form, phrase.len()))
 }
 
-/// Returns the spelling of a word that [`legal_form`] expects.
-pub(crate) fn form_spelling(word: &str) -> &str {
+/// Returns the spelling of a word that [`match_leading_legal_form`] expects.
+pub(crate) fn canonical_legal_form_word(word: &str) -> &str {
     let is_spelling =
         |beginnings: &[&str]| word.len() > 7 && beginnings.iter().any(|start| word.starts_with(start));
-    FORM_SPELLINGS
+    LEGAL_FORM_SPELLINGS
         .iter()
         .find(|(_, beginnings)| is_spelling(beginnings))
         .map_or(word, |(spelling, _)| spelling)
@@ -202,7 +203,7 @@ pub(crate) fn is_chinese_surname(word: &str) -> bool {
     contains(&WORDS, word)
 }
 
-pub(crate) fn is_suffix(word: &str) -> bool {
+pub(crate) fn is_name_suffix(word: &str) -> bool {
     static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(NAME_SUFFIXES));
     contains(&WORDS, word)
 }
@@ -213,13 +214,13 @@ pub(crate) fn is_particle(word: &str) -> bool {
 }
 
 /// Returns the full form of a business word.
-pub(crate) fn business_word(word: &str) -> Option<&'static str> {
+pub(crate) fn canonical_business_word(word: &str) -> Option<&'static str> {
     static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(BUSINESS_WORDS));
     WORDS.get(word).copied()
 }
 
-pub(crate) fn is_optional(business_word: &str) -> bool {
-    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(OPTIONAL_WORDS));
+pub(crate) fn is_optional_business_word(business_word: &str) -> bool {
+    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(OPTIONAL_BUSINESS_WORDS));
     contains(&WORDS, business_word)
 }
 
@@ -236,7 +237,7 @@ pub(crate) fn variant_group(word: &str, sound: &[u8]) -> Option<VariantGroup> {
     static VARIANTS: WordGroups = LazyLock::new(|| parse_word_groups(NAME_VARIANTS));
     fn group_by_exact_word(word: &str) -> Option<VariantGroup> {
         let personal = || VARIANTS.get(word).copied().map(VariantGroup::Personal);
-        business_word(word).map(VariantGroup::Business).or_else(personal)
+        canonical_business_word(word).map(VariantGroup::Business).or_else(personal)
     }
     static BY_SOUND: LazyLock<HashMap<Vec<u8>, VariantGroup>> = LazyLock::new(|| {
         // The tables' order decides between groups with a common sound.
@@ -251,6 +252,6 @@ pub(crate) fn variant_group(word: &str, sound: &[u8]) -> Option<VariantGroup> {
 /// Returns the digits of a number that is written as a word or in Roman numerals.
 pub(crate) fn number_word_digits(word: &str, is_organisation: bool) -> Option<&'static str> {
     static CLEAR: WordGroups = LazyLock::new(|| parse_word_groups(NUMBER_SPELLINGS));
-    static AMBIGUOUS: WordGroups = LazyLock::new(|| parse_word_groups(AMBIGUOUS_NUMBERS));
+    static AMBIGUOUS: WordGroups = LazyLock::new(|| parse_word_groups(AMBIGUOUS_ROMAN_NUMERALS));
     CLEAR.get(word).or_else(|| AMBIGUOUS.get(word).filter(|_| is_organisation)).copied()
 }

@@ -7,11 +7,11 @@ pub(crate) const TRANSPOSITION_COST: u32 = 60;
 /// The further cost of a wrong first letter. Typing errors are rare there, and different names often differ only there.
 const FIRST_LETTER_MISMATCH_COST: u32 = 50;
 /// The lowest cost of inserting a letter.
-const INSERTION_MIN: u32 = 30;
+const INSERTION_COST_MIN: u32 = 30;
 /// The largest limit of a distance.
-pub(crate) const COST_MAX: u32 = 170;
+pub(crate) const EDIT_COST_MAX: u32 = 170;
 /// The number of insertions within that limit, and so the largest offset between letters that correspond.
-const OFFSET_MAX: usize = (COST_MAX / INSERTION_MIN) as usize;
+const ALIGNMENT_OFFSET_MAX: usize = (EDIT_COST_MAX / INSERTION_COST_MIN) as usize;
 
 pub(crate) const fn is_vowel(letter: u8) -> bool {
     matches!(letter, b'a' | b'e' | b'i' | b'o' | b'u')
@@ -48,7 +48,7 @@ fn insertion_cost(sound: &[u8], index: usize) -> u32 {
     let is_vowel_at = |index: usize| sound.get(index).is_some_and(|letter| is_vowel(*letter));
     match sound[index] {
         vowel if is_vowel(vowel) && (is_vowel_at(index.wrapping_sub(1)) || is_vowel_at(index + 1)) => {
-            INSERTION_MIN
+            INSERTION_COST_MIN
         }
         b'e' => 45,
         letter if is_vowel(letter) || letter == b'h' => 60,
@@ -61,13 +61,13 @@ pub(crate) fn weighted_edit_distance(one: &[u8], other: &[u8], cost_max: u32) ->
     let is_first_wrong =
         one.first().zip(other.first()).is_some_and(|(a, b)| substitution_cost(*a, *b) == TYPO_COST);
     let surcharge = if is_first_wrong { FIRST_LETTER_MISMATCH_COST } else { 0 };
-    Some(edit_cost(one, other, cost_max.checked_sub(surcharge)?)? + surcharge)
+    Some(bounded_edit_distance(one, other, cost_max.checked_sub(surcharge)?)? + surcharge)
 }
 
 /// The cells near the diagonal in one row of the matrix of costs. Only those within the limit are stored.
 #[derive(Clone, Copy, Default)]
 struct CostRow {
-    costs: [u8; 2 * OFFSET_MAX + 1],
+    costs: [u8; 2 * ALIGNMENT_OFFSET_MAX + 1],
     /// One bit for each stored cell.
     stored: u16,
 }
@@ -82,15 +82,15 @@ impl CostRow {
 }
 
 /// Extends each alignment that is within the limit by every edit. For most pairs of words, none is left after three rows.
-fn edit_cost(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
+fn bounded_edit_distance(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
     let [mut current, mut next, mut after_next] = [CostRow::default(); 3];
-    current.store_min_cost(OFFSET_MAX, 0, cost_max);
+    current.store_min_cost(ALIGNMENT_OFFSET_MAX, 0, cost_max);
     for row in 0..=one.len() {
         let letter = one.get(row).map(|letter| (*letter, insertion_cost(one, row)));
         while current.stored != 0 {
             let cell = current.stored.trailing_zeros() as usize;
             current.stored &= current.stored - 1;
-            let (column, cost) = (row + cell - OFFSET_MAX, u32::from(current.costs[cell]));
+            let (column, cost) = (row + cell - ALIGNMENT_OFFSET_MAX, u32::from(current.costs[cell]));
             if let Some((_, deletion)) = letter {
                 next.store_min_cost(cell.wrapping_sub(1), cost + deletion, cost_max);
             }
@@ -100,7 +100,7 @@ fn edit_cost(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
                 }
                 continue;
             };
-            if cost + INSERTION_MIN <= cost_max {
+            if cost + INSERTION_COST_MIN <= cost_max {
                 current.store_min_cost(cell + 1, cost + insertion_cost(other, column), cost_max);
             }
             let Some((letter, _)) = letter else { continue };
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     /// The textbook recurrence, on the whole matrix.
-    fn full_cost(one: &[u8], other: &[u8]) -> u32 {
+    fn reference_edit_distance(one: &[u8], other: &[u8]) -> u32 {
         let mut costs = vec![vec![0; other.len() + 1]; one.len() + 1];
         for (i, j) in (0..=one.len()).flat_map(|i| (0..=other.len()).map(move |j| (i, j))).skip(1) {
             let is_swap = i > 1 && j > 1 && (one[i - 1], one[i - 2]) == (other[j - 2], other[j - 1]);
@@ -143,9 +143,12 @@ mod tests {
             (0..seed % 7).map(|at| b"aeikg"[((seed * 7_919) >> (2 * at)) % 5]).collect()
         };
         for (one, other) in (0..90).flat_map(|one| (0..90).map(move |other| (word(one), word(other + 45)))) {
-            let cost = full_cost(&one, &other);
-            for cost_max in [45, COST_MAX] {
-                assert_eq!(edit_cost(&one, &other, cost_max), Some(cost).filter(|cost| *cost <= cost_max));
+            let cost = reference_edit_distance(&one, &other);
+            for cost_max in [45, EDIT_COST_MAX] {
+                assert_eq!(
+                    bounded_edit_distance(&one, &other, cost_max),
+                    Some(cost).filter(|cost| *cost <= cost_max)
+                );
             }
         }
     }

@@ -11,7 +11,7 @@ use crate::name::{PreparedName, WordSpan};
 use crate::spelling::{SoundSketch, hash_letters};
 use std::collections::HashMap;
 
-/// The number of words after which a [`SearchMemory`] forgets them, which bounds its size.
+/// The number of words after which a [`NameSearchCache`] forgets them, which bounds its size.
 const REMEMBERED_WORDS_MAX: usize = 250_000;
 /// Longer joined words rarely recur, and few listed spans have their keys.
 const REMEMBERED_JOINED_LETTERS_MAX: usize = 10;
@@ -28,7 +28,7 @@ type SpansByKey = HashMap<u64, Vec<(usize, SoundSketch)>>;
 
 /// The features of a name that select candidates. It is small, so that a search stays in the CPU's cache.
 #[derive(Clone, Copy)]
-struct NameOutline {
+struct NameCandidateFeatures {
     significant: u32,
     /// The significant words that are not remarks.
     required: u32,
@@ -38,7 +38,7 @@ struct NameOutline {
     initials: u32,
 }
 
-impl NameOutline {
+impl NameCandidateFeatures {
     fn from_name(name: &PreparedName) -> Self {
         let add = |set: u32, word: &WordSpan| {
             set | word.spelling.text.bytes().next().map_or(0, |letter| 1 << (letter % 32))
@@ -64,7 +64,7 @@ impl NameOutline {
 
 /// Memory that consecutive searches of one index share.
 #[derive(Default)]
-pub(crate) struct SearchMemory {
+pub(crate) struct NameSearchCache {
     /// The listed spans that are similar to each span seen so far, by whether it is a single word and lacks vowels.
     similar_spans: [[HashMap<String, Vec<usize>>; 2]; 2],
     /// For each listed name, the marked words of the searched name and its own. All are zero between searches.
@@ -76,7 +76,7 @@ pub(crate) struct SearchMemory {
 /// An index of names.
 #[derive(Default)]
 pub(crate) struct NameIndex {
-    outlines: Vec<NameOutline>,
+    outlines: Vec<NameCandidateFeatures>,
     spans: Vec<IndexedSpan>,
     by_variant_group: HashMap<VariantGroup, Vec<usize>>,
     single_by_key: SpansByKey,
@@ -88,7 +88,7 @@ impl NameIndex {
     pub(crate) fn new<'a>(names: impl Iterator<Item = &'a PreparedName>) -> Self {
         let (mut index, mut known) = (Self::default(), HashMap::new());
         for (position, name) in names.enumerate() {
-            index.outlines.push(NameOutline::from_name(name));
+            index.outlines.push(NameCandidateFeatures::from_name(name));
             for span in &name.spans {
                 let identity =
                     (&span.spelling.text, span.spelling.lacks_vowels, span.words.is_power_of_two());
@@ -143,8 +143,8 @@ impl NameIndex {
     }
 
     /// Returns the positions of the names that can match, in ascending order.
-    pub(crate) fn candidates(&self, name: &PreparedName, memory: &mut SearchMemory) -> Vec<usize> {
-        let SearchMemory { similar_spans, marked, touched } = memory;
+    pub(crate) fn candidates(&self, name: &PreparedName, memory: &mut NameSearchCache) -> Vec<usize> {
+        let NameSearchCache { similar_spans, marked, touched } = memory;
         marked.resize(self.outlines.len(), [0; 2]);
         for span in &name.spans {
             let is_single = span.words.is_power_of_two();
@@ -171,7 +171,7 @@ impl NameIndex {
                 mark(remembered.entry(span.spelling.text.clone()).or_insert(self.similar_spans(span)));
             }
         }
-        let outline = NameOutline::from_name(name);
+        let outline = NameCandidateFeatures::from_name(name);
         let can_match = |listed: &usize| {
             let [own, theirs] = std::mem::take(&mut marked[*listed]);
             outline.can_match(own, self.outlines[*listed], theirs)

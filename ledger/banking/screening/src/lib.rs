@@ -37,6 +37,6 @@ mod tests;
 mod words;
 
 pub use lists::{ListEntry, ListError, ListFormat, ListedName, SanctionsList};
-pub use matcher::{MATCH_SCORE, PayeeMatch, SCORE_MAX, match_score, verify_payee};
+pub use matcher::{MATCH_SCORE_MIN, PayeeMatch, SCORE_MAX, match_score, verify_payee};
 pub use name::PreparedName;
 pub use screener::{ListHit, Screener, ScreeningOutcome, ScreeningResult};

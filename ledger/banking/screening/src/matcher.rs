@@ -13,7 +13,7 @@ use std::cmp::Reverse;
 /// The score of names that are equal apart from case, accents, punctuation, titles and word order.
 pub const SCORE_MAX: u32 = EQUAL_SIMILARITY;
 /// The lowest score at which two names match.
-pub const MATCH_SCORE: u32 = 750;
+pub const MATCH_SCORE_MIN: u32 = 750;
 
 /// The similarity of a name and its nickname or national variant.
 const VARIANT_SIMILARITY: u32 = 860;
@@ -53,7 +53,7 @@ impl PayeeMatch {
     pub fn from_score(score: u32) -> Self {
         match score {
             SCORE_MAX => Self::Match,
-            MATCH_SCORE.. => Self::CloseMatch,
+            MATCH_SCORE_MIN.. => Self::CloseMatch,
             _ => Self::NoMatch,
         }
     }
@@ -103,7 +103,7 @@ fn are_pinyin(names: [&PreparedName; 2], spans: [&WordSpan; 2]) -> bool {
 }
 
 /// Returns whether a span of several words resembles `other` only because an initial or a short word disappears in it.
-fn hides_word(name: &PreparedName, span: &WordSpan, other: &WordSpan) -> bool {
+fn match_absorbs_short_word(name: &PreparedName, span: &WordSpan, other: &WordSpan) -> bool {
     let mut parts = name.words().iter().filter(|word| word.words & span.words != 0);
     !span.words.is_power_of_two()
         && parts.any(|word| word.spelling.text.len() == 1 || word.spelling.text == other.spelling.text)
@@ -125,7 +125,8 @@ fn similar_pairs(names: [&PreparedName; 2]) -> Vec<SpanPair<'_>> {
             }
             let Some(mut similarity) = span_similarity(one, other) else { continue };
             if one.spelling.text != other.spelling.text
-                && (hides_word(names[0], one, other) || hides_word(names[1], other, one))
+                && (match_absorbs_short_word(names[0], one, other)
+                    || match_absorbs_short_word(names[1], other, one))
             {
                 continue;
             }
@@ -171,7 +172,7 @@ impl WordPairing {
         });
         let mut pairing = Self::default();
         for (similarity, spans) in candidates {
-            let is_significant = (0..2).any(|side| names[side].significant_words(spans[side].words) > 0);
+            let is_significant = (0..2).any(|side| names[side].significant_word_count(spans[side].words) > 0);
             pairing.pair_if_unpaired(spans, similarity, if is_significant { 2 * length(&spans) } else { 1 });
         }
         pairing
@@ -183,7 +184,7 @@ impl WordPairing {
         let is_half_equal = names.iter().all(|name| name.roles.len() == 2)
             && self.weighted_similarity == EQUAL_SIMILARITY * self.weight;
         let is_known = |span: &WordSpan| span.is_common_name || span.variant_group.is_some();
-        let shared = |side: usize| names[side].significant_words(self.paired[side]);
+        let shared = |side: usize| names[side].significant_word_count(self.paired[side]);
         let only_unpaired = |side: usize| {
             let unpaired = names[side].significant & !self.paired[side];
             let is_only = unpaired.is_power_of_two() && (shared(side) >= 2 || is_half_equal);
@@ -200,7 +201,7 @@ impl WordPairing {
     }
 
     /// Pairs the initials of one name with words of the other. "JF" counts as two initials.
-    fn add_initials(&mut self, names: [&PreparedName; 2], side: usize) {
+    fn pair_initials(&mut self, names: [&PreparedName; 2], side: usize) {
         let words = |side: usize| names[side].words();
         for short in words(side).iter().filter(|span| span.is_initials()) {
             let letters = short.spelling.text.as_bytes();
@@ -223,9 +224,9 @@ impl WordPairing {
 }
 
 /// Returns the penalty for the words that have no partner.
-fn word_penalty(names: [&PreparedName; 2], paired: [u32; 2]) -> u32 {
+fn unpaired_word_penalty(names: [&PreparedName; 2], paired: [u32; 2]) -> u32 {
     let is_organisation = names[0].is_organisation || names[1].is_organisation;
-    let shared = (0..2).map(|side| names[side].significant_words(paired[side])).min().unwrap_or(0);
+    let shared = (0..2).map(|side| names[side].significant_word_count(paired[side])).min().unwrap_or(0);
     let has_more =
         |side: usize| names[side].selected_word_roles(!paired[side]).any(|role| role != WordRole::Particle);
     // An initial with a partner is evidence too.
@@ -249,7 +250,7 @@ fn word_penalty(names: [&PreparedName; 2], paired: [u32; 2]) -> u32 {
         (0..2).flat_map(|side| names[side].selected_word_roles(missing(side))).map(cost).sum::<u32>()
             + if has_remark { MINOR_PENALTY } else { 0 };
     // A long personal name is often shortened by several words at once.
-    let omitted = (0..2).map(|side| names[side].significant_words(missing(side))).sum::<u32>();
+    let omitted = (0..2).map(|side| names[side].significant_word_count(missing(side))).sum::<u32>();
     let discount =
         if shared >= 2 && !is_organisation { omitted.saturating_sub(1) * MINOR_PENALTY / 2 } else { 0 };
     // A Chinese name has no middle name: another syllable makes it another name.
@@ -291,7 +292,7 @@ fn attribute_penalty([one, other]: [&PreparedName; 2]) -> u32 {
 fn pairing_score(names: [&PreparedName; 2], mut pairing: WordPairing) -> u32 {
     // Initials and particles alone identify nobody, unless they are the whole name.
     let has_evidence = |side: usize| {
-        names[side].significant_words(pairing.paired[side]) > 0
+        names[side].significant_word_count(pairing.paired[side]) > 0
             || names[side].selected_word_roles(!pairing.paired[side]).next().is_none()
     };
     if pairing.weight == 0 || !has_evidence(0) || !has_evidence(1) {
@@ -299,20 +300,20 @@ fn pairing_score(names: [&PreparedName; 2], mut pairing: WordPairing) -> u32 {
     }
     pairing.add_mistyped_word(names);
     if !names[0].is_organisation && !names[1].is_organisation {
-        pairing.add_initials(names, 0);
-        pairing.add_initials(names, 1);
+        pairing.pair_initials(names, 0);
+        pairing.pair_initials(names, 1);
     }
     let similarity = pairing.weighted_similarity / pairing.weight;
     let is_short = |name: &PreparedName| matches!(name.words(), [word] if word.spelling.text.len() < 8 && !word.spelling.lacks_vowels);
     let is_weak = similarity < SHORT_NAME_SIMILARITY_MIN && names.into_iter().all(is_short);
-    let penalty = word_penalty(names, pairing.paired)
+    let penalty = unpaired_word_penalty(names, pairing.paired)
         + attribute_penalty(names)
         + if is_weak { MAJOR_PENALTY } else { 0 };
     similarity.saturating_sub(penalty)
 }
 
 /// Returns how likely two names are to denote the same person or organisation, from 0 to [`SCORE_MAX`]. They match
-/// from [`MATCH_SCORE`].
+/// from [`MATCH_SCORE_MIN`].
 pub fn match_score(one: &PreparedName, other: &PreparedName) -> u32 {
     // A fixed order makes ties between pairings independent of the order of the arguments.
     let is_ordered = one

@@ -54,12 +54,13 @@ pub struct PreparedName {
 
 /// Removes the legal forms and returns them. A name that consists only of legal forms stays as it is.
 fn take_legal_forms(words: &mut Vec<RawWord>, ends_with_slash_form: bool) -> Vec<LegalForm> {
-    let mut texts: Vec<&str> = words.iter().map(|word| dictionary::form_spelling(&word.text)).collect();
+    let mut texts: Vec<&str> =
+        words.iter().map(|word| dictionary::canonical_legal_form_word(&word.text)).collect();
     // A form at the end may be spelled out letter by letter, as in "S. A." or "A/S". After one word, these are initials.
     let first_letter = texts.len() - texts.iter().rev().take_while(|text| text.len() == 1).count();
     let spelled = texts[first_letter..].concat();
     let has_context = first_letter >= 2 || spelled.len() >= 3 || ends_with_slash_form;
-    if first_letter > 0 && has_context && dictionary::legal_form(&[&spelled]).is_some() {
+    if first_letter > 0 && has_context && dictionary::match_leading_legal_form(&[&spelled]).is_some() {
         texts.truncate(first_letter);
         texts.push(&spelled);
     }
@@ -68,8 +69,8 @@ fn take_legal_forms(words: &mut Vec<RawWord>, ends_with_slash_form: bool) -> Vec
     while index < texts.len() {
         // With its full stops and after a name, a form is no ordinary word, even if more follows.
         let is_clear = index >= 2 && words[index].is_dotted;
-        let alone = || dictionary::legal_form(&texts[index..=index]).filter(|_| is_clear);
-        if let Some((form, length)) = dictionary::legal_form(&texts[index..]).or_else(alone) {
+        let alone = || dictionary::match_leading_legal_form(&texts[index..=index]).filter(|_| is_clear);
+        if let Some((form, length)) = dictionary::match_leading_legal_form(&texts[index..]).or_else(alone) {
             forms.push(form);
             if remaining != 0 && form != LegalForm::Unspecified {
                 first_remark = first_remark.min(index);
@@ -93,7 +94,7 @@ fn take_legal_forms(words: &mut Vec<RawWord>, ends_with_slash_form: bool) -> Vec
 }
 
 /// Removes the numbers and returns their digits, sorted. A name that consists only of numbers stays as it is.
-fn take_numbers(words: &mut Vec<RawWord>, is_organisation: bool) -> Vec<String> {
+fn extract_numbers(words: &mut Vec<RawWord>, is_organisation: bool) -> Vec<String> {
     let digits = |(index, word): (usize, &RawWord)| {
         let digits = ["st", "nd", "rd", "th"]
             .iter()
@@ -130,8 +131,8 @@ fn drop_acronym(words: &mut Vec<RawWord>) {
 }
 
 fn word_role(word: &RawWord) -> WordRole {
-    match dictionary::business_word(&word.text) {
-        Some(full) if dictionary::is_optional(full) => WordRole::Optional,
+    match dictionary::canonical_business_word(&word.text) {
+        Some(full) if dictionary::is_optional_business_word(full) => WordRole::Optional,
         Some(_) => WordRole::Business,
         None if word.text.len() == 1 && !word.lacks_vowels => WordRole::Initial,
         None if dictionary::is_particle(&word.text) || (word.lacks_vowels && word.text == "bn") => {
@@ -184,17 +185,17 @@ impl PreparedName {
         };
         let titles = words.iter().enumerate().take_while(is_title).count();
         let is_organisation = !legal_forms.is_empty()
-            || words[titles..].iter().any(|word| dictionary::business_word(&word.text).is_some());
+            || words[titles..].iter().any(|word| dictionary::canonical_business_word(&word.text).is_some());
         if !is_organisation && titles < words.len() {
             words.drain(..titles);
         }
         while !is_organisation
             && words.len() > 2
-            && words.last().is_some_and(|word| dictionary::is_suffix(&word.text))
+            && words.last().is_some_and(|word| dictionary::is_name_suffix(&word.text))
         {
             words.pop();
         }
-        let numbers = take_numbers(&mut words, is_organisation);
+        let numbers = extract_numbers(&mut words, is_organisation);
         let mut roles: Vec<WordRole> = words.iter().map(word_role).collect();
         // "Le" and "Di" are particles only next to a longer name.
         if roles.len() <= 2 && !is_organisation {
@@ -247,7 +248,7 @@ impl PreparedName {
     }
 
     /// Returns the number of words among those selected that are neither initials, particles nor optional.
-    pub(crate) fn significant_words(&self, words: u32) -> u32 {
+    pub(crate) fn significant_word_count(&self, words: u32) -> u32 {
         (self.significant & words).count_ones()
     }
 

@@ -33,7 +33,7 @@ fn finals_after(initial: &str) -> &'static [&'static str] {
 }
 
 /// Returns what can remain of a word after its first syllable.
-fn after_syllable(word: &str) -> impl Iterator<Item = &str> {
+fn remainders_after_first_syllable(word: &str) -> impl Iterator<Item = &str> {
     let length = if matches!(word.as_bytes(), [b'z' | b'c' | b's', b'h', ..]) { 2 } else { 1 };
     let (initial, rest) = word.split_at_checked(length).unwrap_or_default();
     let can_follow = move |ending: &&&str| ending.as_bytes().first() == rest.as_bytes().first();
@@ -43,5 +43,6 @@ fn after_syllable(word: &str) -> impl Iterator<Item = &str> {
 /// Returns whether a word consists of one or two syllables.
 pub(crate) fn is_pinyin(word: &str) -> bool {
     word.len() <= 12
-        && after_syllable(word).any(|rest| rest.is_empty() || after_syllable(rest).any(str::is_empty))
+        && remainders_after_first_syllable(word)
+            .any(|rest| rest.is_empty() || remainders_after_first_syllable(rest).any(str::is_empty))
 }

@@ -1,8 +1,8 @@
 //! Screens names against sanctions lists.
 
-use crate::index::{NameIndex, SearchMemory};
+use crate::index::{NameIndex, NameSearchCache};
 use crate::lists::{ListError, SanctionsList};
-use crate::matcher::{MATCH_SCORE, SCORE_MAX, match_score};
+use crate::matcher::{MATCH_SCORE_MIN, SCORE_MAX, match_score};
 use crate::name::PreparedName;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -56,7 +56,7 @@ pub struct Screener {
     names: Vec<IndexedName>,
     index: NameIndex,
     /// Memory of finished searches. A new one would clear a table with a row for each listed name.
-    idle_memory: Mutex<Vec<SearchMemory>>,
+    idle_memory: Mutex<Vec<NameSearchCache>>,
 }
 
 impl Screener {
@@ -90,7 +90,7 @@ impl Screener {
     pub fn screen(&self, text: &str) -> ScreeningResult {
         let idle = || self.idle_memory.lock().unwrap_or_else(PoisonError::into_inner);
         let mut memory = idle().pop().unwrap_or_default();
-        let result = self.screen_with_memory(text, &mut memory);
+        let result = self.screen_with_cache(text, &mut memory);
         idle().push(memory);
         result
     }
@@ -100,11 +100,11 @@ impl Screener {
         &self,
         texts: impl IntoIterator<Item = &'a str>,
     ) -> impl Iterator<Item = ScreeningResult> {
-        let mut memory = SearchMemory::default();
-        texts.into_iter().map(move |text| self.screen_with_memory(text, &mut memory))
+        let mut memory = NameSearchCache::default();
+        texts.into_iter().map(move |text| self.screen_with_cache(text, &mut memory))
     }
 
-    fn screen_with_memory(&self, text: &str, memory: &mut SearchMemory) -> ScreeningResult {
+    fn screen_with_cache(&self, text: &str, memory: &mut NameSearchCache) -> ScreeningResult {
         let name = PreparedName::new(text);
         if name.is_empty() {
             return ScreeningResult { outcome: ScreeningOutcome::Review, hits: Vec::new() };
@@ -135,7 +135,7 @@ impl Screener {
             let score = match_score(name, &candidate.name);
             let outcome = match (score, listed.is_weak) {
                 (SCORE_MAX, false) => ScreeningOutcome::Block,
-                (SCORE_MAX, true) | (MATCH_SCORE.., false) => ScreeningOutcome::Review,
+                (SCORE_MAX, true) | (MATCH_SCORE_MIN.., false) => ScreeningOutcome::Review,
                 _ => continue,
             };
             let best = best_by_entry.get(&(list_index, entry_index));

@@ -8,7 +8,7 @@
 //! **Invariant.** Similar words share a [key](Spelling::keys). The screening index depends on this.
 
 use crate::distance::{
-    COST_MAX, TRANSPOSITION_COST, TYPO_COST, is_vowel, substitution_cost, weighted_edit_distance,
+    EDIT_COST_MAX, TRANSPOSITION_COST, TYPO_COST, is_vowel, substitution_cost, weighted_edit_distance,
 };
 use crate::pinyin::is_pinyin;
 use std::sync::LazyLock;
@@ -18,7 +18,7 @@ pub(crate) const EQUAL_SIMILARITY: u32 = 1_000;
 /// The similarity of words that differ only by convention, such as Chaikovsky and Tschaikowski.
 const SAME_SOUND_SIMILARITY: u32 = 960;
 /// The similarity of words with equal consonants, if one was written without vowels.
-const SAME_CONSONANTS: u32 = 900;
+const SAME_CONSONANTS_SIMILARITY: u32 = 900;
 /// The length of the shortest word in which two letters may be swapped.
 const SWAPPED_LETTERS_MIN: usize = 4;
 /// The largest distance that conventions explain, even between two common names.
@@ -136,13 +136,13 @@ impl SoundShape {
             5 => 70,
             6 | 7 => TYPO_COST,
             8 | 9 => 130,
-            _ => COST_MAX,
+            _ => EDIT_COST_MAX,
         }
     }
 
     /// Returns `false` only if [`Spelling::similarity`] finds no similarity.
     fn may_be_similar(self, other: Self) -> bool {
-        const WEAK_LETTERS: u32 = letter_bit(b'a')
+        const VOWELS_AND_H_MASK: u32 = letter_bit(b'a')
             | letter_bit(b'e')
             | letter_bit(b'i')
             | letter_bit(b'o')
@@ -156,7 +156,7 @@ impl SoundShape {
             (false, false) => {
                 // Each letter that only one sound has needs an edit of its own.
                 let bound = |one: Self, other: Self| {
-                    let typos = (one.letters & !other.replacements & !WEAK_LETTERS).count_ones();
+                    let typos = (one.letters & !other.replacements & !VOWELS_AND_H_MASK).count_ones();
                     let edits = (one.letters & !other.letters).count_ones();
                     TYPO_COST * typos + 20 * (edits - typos)
                 };
@@ -384,7 +384,8 @@ impl Spelling {
             let (written, spoken) = if self.lacks_vowels { (self, other) } else { (other, self) };
             let is_shared =
                 self.skeleton_keys().iter().any(|skeleton| other.skeleton_keys().contains(skeleton));
-            return (is_shared && can_be_read_as(&written.sound, &spoken.sound)).then_some(SAME_CONSONANTS);
+            return (is_shared && can_be_read_as(&written.sound, &spoken.sound))
+                .then_some(SAME_CONSONANTS_SIMILARITY);
         }
         if self.lacks_vowels {
             return (self.sound == other.sound).then_some(SAME_SOUND_SIMILARITY);

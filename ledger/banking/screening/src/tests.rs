@@ -2,8 +2,8 @@
 
 use crate::spelling::Spelling;
 use crate::{
-    ListError, ListFormat, MATCH_SCORE, PayeeMatch, PreparedName, SanctionsList, Screener, ScreeningOutcome,
-    match_score, verify_payee,
+    ListError, ListFormat, MATCH_SCORE_MIN, PayeeMatch, PreparedName, SanctionsList, Screener,
+    ScreeningOutcome, match_score, verify_payee,
 };
 use fen_tabular::{TableConfig, TableReader};
 
@@ -48,7 +48,7 @@ fn labelled_pairs_are_classified_in_both_directions() {
         let (one, other) = (PreparedName::new(&query), PreparedName::new(&candidate));
         assert_eq!(match_score(&one, &other), match_score(&other, &one), "{query} / {candidate}");
         assert_eq!(match_score(&one, &one), 1_000, "{query}");
-        if (match_score(&one, &other) >= MATCH_SCORE) != is_match {
+        if (match_score(&one, &other) >= MATCH_SCORE_MIN) != is_match {
             wrong.push((query, candidate, match_score(&one, &other)));
         }
     }
@@ -68,7 +68,7 @@ fn accuracy_on_the_evaluation_pairs() {
         for (query, candidate, is_match) in read_pairs(file) {
             match (
                 is_match,
-                match_score(&PreparedName::new(&query), &PreparedName::new(&candidate)) >= MATCH_SCORE,
+                match_score(&PreparedName::new(&query), &PreparedName::new(&candidate)) >= MATCH_SCORE_MIN,
             ) {
                 (true, true) => found += 1.0,
                 (true, false) => missed += 1.0,
@@ -84,7 +84,7 @@ fn accuracy_on_the_evaluation_pairs() {
 }
 
 /// Returns the CPU time of this thread, in nanoseconds.
-fn cpu_time() -> usize {
+fn thread_cpu_time_ns() -> usize {
     std::fs::read_to_string("/proc/thread-self/schedstat")
         .unwrap()
         .split(' ')
@@ -99,19 +99,19 @@ fn cpu_time() -> usize {
 fn benchmark_screening(directory: &str) -> (Screener, Vec<String>) {
     let read = |file: &str| std::fs::read_to_string(format!("{directory}/{file}")).unwrap();
     let (screener, names) = (test_screener(&[&read("list.csv")]), read("names.txt"));
-    let (count, start) = (names.lines().count(), cpu_time());
+    let (count, start) = (names.lines().count(), thread_cpu_time_ns());
     let alerts =
         screener.screen_all(names.lines()).filter(|result| result.outcome != ScreeningOutcome::Clear).count();
     println!(
         "{alerts} of {count} names are not clear; {} ns a name in a batch",
-        (cpu_time() - start) / count
+        (thread_cpu_time_ns() - start) / count
     );
-    let start = cpu_time();
+    let start = thread_cpu_time_ns();
     let count = count.min(5_000);
     for name in names.lines().take(count) {
         std::hint::black_box(screener.screen(name));
     }
-    println!("{} ns for a single name", (cpu_time() - start) / count);
+    println!("{} ns for a single name", (thread_cpu_time_ns() - start) / count);
     (screener, names.lines().take(200).map(str::to_owned).collect())
 }
 

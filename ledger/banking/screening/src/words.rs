@@ -9,7 +9,7 @@ pub(crate) const WORDS_MAX: usize = 24;
 /// Letters of a word after this many are ignored.
 const WORD_LETTERS_MAX: usize = 48;
 /// The spellings of "al-Din" at the end of a compound name.
-const DIN_ENDINGS: [&str; 14] = [
+const AL_DIN_ENDINGS: [&str; 14] = [
     "aldin", "eldin", "uddin", "eddin", "addin", "iddin", "oddin", "uddeen", "eddeen", "eddine", "addine",
     "udin", "udeen", "ettin",
 ];
@@ -31,7 +31,7 @@ pub(crate) fn is_ideograph(character: char) -> bool {
 }
 
 /// Returns whether a character is a syllable of its own: a Chinese character or a Hangul block.
-fn is_syllable(character: char) -> bool {
+fn is_syllabic_character(character: char) -> bool {
     is_ideograph(character) || matches!(character, '\u{ac00}'..='\u{d7a3}')
 }
 
@@ -85,7 +85,7 @@ fn transliterate(character: char, word: &RawWord, next: Option<char>) -> String 
 }
 
 /// Converts a Korean syllable from the official romanisation to the one that passports use.
-fn passport_spelling(syllable: &str) -> String {
+fn korean_passport_spelling(syllable: &str) -> String {
     let syllable = syllable.replace("eo", "o").replace("eu", "u");
     let finals = [("ng", "ng"), ("g", "k"), ("b", "p"), ("ch", "t"), ("s", "t")];
     let devoiced = finals
@@ -95,9 +95,11 @@ fn passport_spelling(syllable: &str) -> String {
 }
 
 /// Splits "Salahuddin" into "Salah" and "Din", which other spellings write apart.
-fn split_compound(word: RawWord) -> impl Iterator<Item = RawWord> {
-    let stem =
-        DIN_ENDINGS.iter().find_map(|ending| word.text.strip_suffix(ending)).filter(|stem| stem.len() >= 3);
+fn split_al_din_compound(word: RawWord) -> impl Iterator<Item = RawWord> {
+    let stem = AL_DIN_ENDINGS
+        .iter()
+        .find_map(|ending| word.text.strip_suffix(ending))
+        .filter(|stem| stem.len() >= 3);
     let parts = stem.map(|stem| [stem, "din"].map(|text| RawWord { text: text.to_owned(), ..word.clone() }));
     let whole = parts.is_none().then_some(word);
     parts.into_iter().flatten().chain(whole)
@@ -109,7 +111,7 @@ fn join_business_words(words: &mut Vec<RawWord>) {
         for length in [3, 2] {
             let Some(syllables) = words.get(index..index + length) else { continue };
             let text: String = syllables.iter().map(|word| word.text.as_str()).collect();
-            if dictionary::business_word(&text).is_some() {
+            if dictionary::canonical_business_word(&text).is_some() {
                 words.drain(index + 1..index + length);
                 words[index].text = text;
                 break;
@@ -145,8 +147,8 @@ pub(crate) fn split_into_words(name: &str) -> Vec<RawWord> {
         if is_long_chinese && matches!(character, '市' | '省') {
             // English names leave out "city" and "province".
             words.extend([RawWord { is_remark: true, ..alone(letters) }, RawWord::default()]);
-        } else if is_syllable(character) {
-            let text = if character >= '\u{ac00}' { passport_spelling(&letters) } else { letters };
+        } else if is_syllabic_character(character) {
+            let text = if character >= '\u{ac00}' { korean_passport_spelling(&letters) } else { letters };
             words.extend([alone(text), RawWord::default()]);
         } else if character == '\u{644}' && word.text == "a" && characters[..index].ends_with(&['\u{627}']) {
             // The Arabic article is written together with its noun.
@@ -172,7 +174,7 @@ pub(crate) fn split_into_words(name: &str) -> Vec<RawWord> {
     if is_long_chinese {
         join_business_words(&mut words);
     }
-    let mut words: Vec<RawWord> = words.into_iter().flat_map(split_compound).take(WORDS_MAX).collect();
+    let mut words: Vec<RawWord> = words.into_iter().flat_map(split_al_din_compound).take(WORDS_MAX).collect();
     for word in &mut words {
         word.text.truncate(WORD_LETTERS_MAX);
     }

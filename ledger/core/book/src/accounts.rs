@@ -113,18 +113,19 @@ impl Accounts {
     pub fn any_slot_of(&self, id: AccountId) -> Option<AccountSlot> {
         let hash = hash_of(id.get());
         let found = self.index.find(hash, |slot| self.get(AccountSlot::new(slot)).id == id);
-        found.or_else(|| self.find_packed(hash, id)).map(AccountSlot::new)
+        found.or_else(|| self.find_slot_in_packed_index(hash, id)).map(AccountSlot::new)
     }
 
     #[inline(never)]
-    fn find_packed(&self, hash: u32, id: AccountId) -> Option<u32> {
+    fn find_slot_in_packed_index(&self, hash: u32, id: AccountId) -> Option<u32> {
         self.packed_index.find(hash, |slot| self.read(AccountSlot::new(slot)).id == id)
     }
 
     /// Packs the accounts whose flag, by slot, is set.
     pub(crate) fn pack_cold_accounts(&mut self, is_cold: &[bool]) {
         self.table.pack_cold_records(&|slot, _| is_cold[slot]);
-        self.packed_index.take_from(&mut self.index, &|slot| is_cold[slot_to_index(AccountSlot::new(slot))]);
+        self.packed_index
+            .take_cold_entries_from(&mut self.index, &|slot| is_cold[slot_to_index(AccountSlot::new(slot))]);
     }
 
     /// Returns the bytes allocated for the accounts and their id index.
@@ -221,7 +222,7 @@ impl Accounts {
     }
 
     /// Returns the first slot whose account has a timestamp of `timestamp` or later.
-    pub fn slot_at_timestamp(&self, timestamp: Timestamp) -> usize {
+    pub fn first_slot_at_or_after(&self, timestamp: Timestamp) -> usize {
         let (mut low, mut high) = (0usize, self.table.len());
         while low < high {
             let middle = low.midpoint(high);
@@ -236,7 +237,7 @@ impl Accounts {
 
     /// Returns whether any account has exactly this timestamp.
     pub fn has_timestamp(&self, timestamp: Timestamp) -> bool {
-        let slot = self.slot_at_timestamp(timestamp);
+        let slot = self.first_slot_at_or_after(timestamp);
         slot < self.table.len() && self.table.read(slot).timestamp == timestamp
     }
 }
@@ -254,9 +255,9 @@ pub(crate) fn index_to_slot(index: usize) -> AccountSlot {
 }
 
 /// Returns the client's view of an account, with internal fields cleared.
-pub fn client_view(account: &Account) -> Account {
+pub fn account_without_internal_fields(account: &Account) -> Account {
     Account { reserved: 0, flags: account.flags.without(AccountFlags::INTERNAL), ..*account }
 }
 
 #[doc(hidden)]
-pub use self::client_view as shown;
+pub use self::account_without_internal_fields as shown;

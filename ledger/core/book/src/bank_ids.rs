@@ -45,7 +45,7 @@ pub(crate) struct HighestIds([u128; 2]);
 impl HighestIds {
     /// Returns whether `id` is greater than every recorded id of its kind.
     #[inline]
-    pub(crate) fn are_all_below(self, id: u128) -> bool {
+    pub(crate) fn is_above_recorded_ids(self, id: u128) -> bool {
         id > self.0[usize::from(id >> 64 == LOW_64_BITS_MASK)]
     }
 
@@ -72,13 +72,15 @@ mod tests {
     fn id_above_the_highest_of_its_kind_is_new() {
         let mut highest = HighestIds::default();
         for id in [7, bank_generated_transfer_id(Timestamp::new(5)).get()] {
-            assert!(highest.are_all_below(id));
+            assert!(highest.is_above_recorded_ids(id));
             highest.record(id);
             assert!(
-                !highest.are_all_below(id) && !highest.are_all_below(id - 1) && highest.are_all_below(id + 1)
+                !highest.is_above_recorded_ids(id)
+                    && !highest.is_above_recorded_ids(id - 1)
+                    && highest.is_above_recorded_ids(id + 1)
             );
         }
-        assert!(highest.are_all_below(8) && !highest.are_all_below(7));
+        assert!(highest.is_above_recorded_ids(8) && !highest.is_above_recorded_ids(7));
     }
 
     #[test]

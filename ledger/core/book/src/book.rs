@@ -127,10 +127,10 @@ impl Book {
         if activates(Behaviour::separates_funder_interest) {
             self.loans.schedule_funder_reallocation(&self.accounts);
         }
-        if activates(Behaviour::charges_early_withdrawal_penalty_once) && self.deposits.has_any() {
+        if activates(Behaviour::charges_early_withdrawal_penalty_once) && self.deposits.has_deposits() {
             self.deposits.details.penalties_from = self.loans.business_date;
         }
-        if activates(Behaviour::counts_free_payments_by_month) && self.deposits.has_any() {
+        if activates(Behaviour::counts_free_payments_by_month) && self.deposits.has_deposits() {
             self.deposits.count_payments_by_month();
         }
     }
@@ -226,7 +226,7 @@ impl Book {
     /// Returns an account's balances according to the journal. Cross-shard payments in flight have no record
     /// yet and are excluded.
     pub fn recorded_balances(&self, slot: AccountSlot) -> Balances {
-        self.pendings.without_unrecorded(slot, self.accounts.get(slot).balances())
+        self.pendings.to_journal_balances(slot, self.accounts.get(slot).balances())
     }
 
     /// Returns the payments that the next command reverses, as declared by the log owner. Storage must

@@ -6,7 +6,7 @@
 //! caller record in between. Callers were not recorded before the second [`Behaviour`](crate::Behaviour);
 //! [`RecordedCallers::since`] marks where recording begins. An empty name means that no caller was specified.
 
-use crate::non_money::{CALLER_CODE, NonMoneyReader, ReadStep};
+use crate::non_money::{CALLER_CODE, NonMoneyReadStep, NonMoneyReader};
 use crate::quantity::{RecordNumber, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
 
@@ -82,8 +82,8 @@ pub fn caller_before(records: impl Iterator<Item = Transfer>, timestamp: Timesta
         if record.code.get() == CALLER_CODE && record.user_data_64 < timestamp.get() {
             let mut reader = NonMoneyReader::default();
             let complete = parts.iter().rev().find_map(|part| match reader.take(part) {
-                ReadStep::Whole(non_money) => Some(non_money),
-                ReadStep::Part | ReadStep::Stray => None,
+                NonMoneyReadStep::Whole(non_money) => Some(non_money),
+                NonMoneyReadStep::Part | NonMoneyReadStep::Stray => None,
             });
             return complete.and_then(|non_money| String::from_utf8(non_money.body).ok());
         }

@@ -157,7 +157,7 @@ pub fn decided(reservation: &Transfer, amount: Result<Amount, CreateTransferStat
 }
 
 /// Returns a record as the client submitted it: from payer to payee, regardless of their shards.
-pub fn as_submitted(record: &Transfer) -> Transfer {
+pub fn to_submitted_transfer(record: &Transfer) -> Transfer {
     if !record.flags.intersects(TransferFlags::CROSS_SHARD) {
         return *record;
     }
@@ -173,7 +173,7 @@ pub fn as_submitted(record: &Transfer) -> Transfer {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::as_submitted as as_asked;
+pub use self::to_submitted_transfer as as_asked;
 
 #[cfg(test)]
 mod tests {

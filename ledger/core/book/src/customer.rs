@@ -110,7 +110,7 @@ impl Customer {
     }
 
     /// Counts a payment to others, or an amount returned to the customer.
-    pub(crate) fn record_change(&mut self, change: &SpendingChange) {
+    pub(crate) fn record_spending_change(&mut self, change: &SpendingChange) {
         // An account with its own spending rule is checked before it is added to a record.
         let since = if self.accounts.contains(&change.slot) {
             self.since.get(&change.slot).copied()
@@ -206,7 +206,7 @@ impl Customers {
 
     /// Returns whether any customer is restricted.
     #[inline]
-    pub(crate) fn has_restricted(&self) -> bool {
+    pub(crate) fn has_restricted_customers(&self) -> bool {
         !self.restricted.is_empty()
     }
 
@@ -219,7 +219,7 @@ impl Customers {
     }
 
     /// Updates the set of restricted customers after a record was set.
-    pub(crate) fn update_restricted(&mut self, account: AccountId) {
+    pub(crate) fn update_restricted_set(&mut self, account: AccountId) {
         let number = customer_id_of(account);
         if self.may_pay(account) {
             self.restricted.remove(&number);
@@ -263,7 +263,7 @@ impl Customers {
 
     pub(crate) fn record_change(&mut self, change: &SpendingChange) {
         if let Some(entry) = self.by_number.get_mut(&customer_id_of(change.account)) {
-            entry.record_change(change);
+            entry.record_spending_change(change);
         }
     }
 
@@ -284,10 +284,10 @@ impl Customers {
         writer.u32(u32::try_from(self.by_number.len()).unwrap_or(u32::MAX));
         for (number, entry) in &self.by_number {
             writer.u128(*number);
-            writer.customer_record(&entry.record);
+            writer.write_customer_record(&entry.record);
             writer.u32(u32::try_from(entry.accounts.len()).unwrap_or(u32::MAX));
             entry.accounts.iter().for_each(|slot| writer.u32(slot.get()));
-            writer.spending(entry.paid);
+            writer.write_spending(entry.paid);
         }
     }
 
@@ -303,7 +303,7 @@ impl Customers {
         for entry in self.by_number.values() {
             writer.map(&entry.paid_in_other_currencies, |writer, (ledger, paid)| {
                 writer.u32(ledger.get());
-                writer.spending(*paid);
+                writer.write_spending(*paid);
             });
             writer.map(&entry.since, |writer, (slot, since)| {
                 writer.u32(slot.get());
@@ -315,7 +315,7 @@ impl Customers {
     pub(crate) fn read_extensions(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
         for entry in self.by_number.values_mut() {
             entry.paid_in_other_currencies =
-                reader.map(|reader| Some((LedgerCode::new(reader.u32()?), reader.spending()?)))?;
+                reader.map(|reader| Some((LedgerCode::new(reader.u32()?), reader.read_spending()?)))?;
             entry.since = reader
                 .map(|reader| Some((AccountSlot::new(reader.u32()?), Timestamp::new(reader.u64()?))))?;
         }
@@ -325,9 +325,9 @@ impl Customers {
     pub(crate) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         let mut by_number = BTreeMap::new();
         for _ in 0..reader.u32()? {
-            let (number, record, count) = (reader.u128()?, reader.customer_record()?, reader.u32()?);
+            let (number, record, count) = (reader.u128()?, reader.read_customer_record()?, reader.u32()?);
             let accounts = (0..count).map(|_| reader.u32().map(AccountSlot::new)).collect::<Option<_>>()?;
-            let customer = Customer { accounts, paid: reader.spending()?, ..Customer::new(&record) };
+            let customer = Customer { accounts, paid: reader.read_spending()?, ..Customer::new(&record) };
             by_number.insert(number, customer);
         }
         let is_restricted = |entry: &Customer| entry.record.state != CustomerState::Active;
@@ -338,13 +338,13 @@ impl Customers {
 }
 
 impl FieldWriter {
-    fn spending(&mut self, paid: DayAndYearSpending) {
+    fn write_spending(&mut self, paid: DayAndYearSpending) {
         self.u128(paid.day_total);
         self.u128(paid.year_total);
         self.optional(paid.day, Self::day);
     }
 
-    pub(crate) fn customer_record(&mut self, record: &CustomerRecord) {
+    pub(crate) fn write_customer_record(&mut self, record: &CustomerRecord) {
         self.u8(record.state.number());
         self.u8(record.level);
         self.u32(record.ledger.get());
@@ -357,7 +357,7 @@ impl FieldWriter {
 }
 
 impl FieldReader<'_> {
-    fn spending(&mut self) -> Option<DayAndYearSpending> {
+    fn read_spending(&mut self) -> Option<DayAndYearSpending> {
         Some(DayAndYearSpending {
             day_total: self.u128()?,
             year_total: self.u128()?,
@@ -365,7 +365,7 @@ impl FieldReader<'_> {
         })
     }
 
-    pub(crate) fn customer_record(&mut self) -> Option<CustomerRecord> {
+    pub(crate) fn read_customer_record(&mut self) -> Option<CustomerRecord> {
         let limit = |reader: &mut Self| reader.optional(|reader| reader.u128().map(Amount::new));
         Some(CustomerRecord {
             state: CustomerState::from_number(self.u8()?)?,

@@ -33,7 +33,7 @@ fn fails_on_arrival(event: &Transfer) -> bool {
     event.flags.contains(TransferFlags::FROM_OTHER_SHARD) && failing_ids.contains(&event.id.get())
 }
 
-fn is_injected(id: u128) -> bool {
+fn has_injected_failure(id: u128) -> bool {
     FAILING_IDS.lock().unwrap_or_else(PoisonError::into_inner).contains(&id)
 }
 
@@ -46,12 +46,12 @@ pub(crate) fn fail_if_injected(command: &Command<'_>) {
     } else {
         return;
     };
-    let failing_id = ids.into_iter().find(|id| is_injected(id.get()));
+    let failing_id = ids.into_iter().find(|id| has_injected_failure(id.get()));
     assert!(failing_id.is_none(), "an injected failure of {failing_id:?}");
 }
 
-pub(crate) fn fail_at_loan(id: u128) {
-    assert!(!is_injected(id), "an injected failure of loan {id}");
+pub(crate) fn fail_loan_if_injected(id: u128) {
+    assert!(!has_injected_failure(id), "an injected failure of loan {id}");
 }
 
 /// Rebuilds the borrower lists with only the given loans, identified by slot. If `separately` is set, each

@@ -28,7 +28,7 @@ impl Book {
             self.prefetch_index_entries(transfer);
         }
         for transfer in ahead(RECORD_PREFETCH_DISTANCE) {
-            self.prefetch_records(transfer);
+            self.prefetch_transfer_state(transfer);
         }
         TRANSFERS_PER_CALL
     }
@@ -44,7 +44,7 @@ impl Book {
     }
 
     #[inline]
-    fn prefetch_records(&self, transfer: &Transfer) {
+    fn prefetch_transfer_state(&self, transfer: &Transfer) {
         for account in [transfer.debit_account_id, transfer.credit_account_id] {
             let Some(slot) = self.accounts.likely_slot_for_hash(hash_of(account.get())) else { continue };
             self.accounts.prefetch(slot);

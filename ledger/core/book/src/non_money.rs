@@ -159,7 +159,7 @@ fn split_into_halves(padded: [u8; BODY_BYTES_PER_RECORD]) -> [[u8; 16]; 2] {
 
 /// The result of passing one journal record to a non-money record reader.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum ReadStep {
+pub enum NonMoneyReadStep {
     /// The last part, which completes a non-money record.
     Whole(NonMoneyRecord),
     /// A part of a non-money record that is not complete yet.
@@ -186,12 +186,14 @@ impl NonMoneyReader {
     }
 
     /// Consumes the next record that has [`TransferFlags::NON_MONEY`].
-    pub fn take(&mut self, record: &Transfer) -> ReadStep {
+    pub fn take(&mut self, record: &Transfer) -> NonMoneyReadStep {
         let length = usize::try_from(record.timeout.get()).unwrap_or(usize::MAX);
         let (non_money, remaining) = if record.code.is_zero() {
-            let Some((mut non_money, remaining)) = self.partial.take() else { return ReadStep::Stray };
+            let Some((mut non_money, remaining)) = self.partial.take() else {
+                return NonMoneyReadStep::Stray;
+            };
             if remaining != length {
-                return ReadStep::Stray;
+                return NonMoneyReadStep::Stray;
             }
             let bytes = [record.amount.get().to_le_bytes(), record.user_data_128.to_le_bytes()];
             non_money.body.extend(bytes.as_flattened().iter().take(remaining));
@@ -209,10 +211,10 @@ impl NonMoneyReader {
             (non_money, length)
         };
         if remaining == 0 {
-            return ReadStep::Whole(non_money);
+            return NonMoneyReadStep::Whole(non_money);
         }
         self.partial = Some((non_money, remaining));
-        ReadStep::Part
+        NonMoneyReadStep::Part
     }
 }
 
@@ -222,22 +224,23 @@ pub fn last_in(records: &[Transfer]) -> Option<NonMoneyRecord> {
     let (_, run) = records.split_at_checked(records.iter().rposition(is_header)?)?;
     let mut reader = NonMoneyReader::default();
     let is_part = |record: &&Transfer| record.flags.contains(TransferFlags::NON_MONEY);
-    let steps: Vec<ReadStep> = run.iter().take_while(is_part).map(|record| reader.take(record)).collect();
+    let steps: Vec<NonMoneyReadStep> =
+        run.iter().take_while(is_part).map(|record| reader.take(record)).collect();
     match steps.into_iter().next_back()? {
-        ReadStep::Whole(non_money) => Some(non_money),
-        ReadStep::Part | ReadStep::Stray => None,
+        NonMoneyReadStep::Whole(non_money) => Some(non_money),
+        NonMoneyReadStep::Part | NonMoneyReadStep::Stray => None,
     }
 }
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::ReadStep as Piece;
+pub use self::NonMoneyReadStep as Piece;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn non_money(length: usize) -> NonMoneyRecord {
+    fn sample_non_money_record(length: usize) -> NonMoneyRecord {
         NonMoneyRecord {
             code: Code::new(PRODUCT_CODE),
             ledger: LedgerCode::new(156),
@@ -252,27 +255,28 @@ mod tests {
     #[test]
     fn record_of_any_length_round_trips() {
         for length in [0, 1, 31, 32, 33, 64, 1_000, BODY_MAX] {
-            let written = non_money(length);
+            let written = sample_non_money_record(length);
             let records: Vec<Transfer> = written.to_journal_records(Timestamp::new(5)).collect();
             assert_eq!(records.len(), 1 + length.div_ceil(BODY_BYTES_PER_RECORD));
             assert!(records.iter().all(|record| !record.is_transfer() && record.id.is_zero()));
             let mut reader = NonMoneyReader::default();
-            let mut steps: Vec<ReadStep> = records.iter().map(|record| reader.take(record)).collect();
+            let mut steps: Vec<NonMoneyReadStep> = records.iter().map(|record| reader.take(record)).collect();
             assert_eq!(last_in(&records).as_ref(), Some(&written));
             assert_eq!(last_in(&records[..records.len() - 1]), None);
-            assert_eq!(steps.pop(), Some(ReadStep::Whole(written)));
-            assert!(steps.iter().all(|step| *step == ReadStep::Part) && !reader.is_within());
+            assert_eq!(steps.pop(), Some(NonMoneyReadStep::Whole(written)));
+            assert!(steps.iter().all(|step| *step == NonMoneyReadStep::Part) && !reader.is_within());
         }
     }
 
     #[test]
     fn record_with_a_missing_part_never_completes() {
-        let records: Vec<Transfer> = non_money(100).to_journal_records(Timestamp::new(5)).collect();
+        let records: Vec<Transfer> =
+            sample_non_money_record(100).to_journal_records(Timestamp::new(5)).collect();
         for missing in 0..records.len() {
             let mut reader = NonMoneyReader::default();
             let rest = records.iter().enumerate().filter(|(index, _)| *index != missing);
-            let steps: Vec<ReadStep> = rest.map(|(_, record)| reader.take(record)).collect();
-            assert!(steps.iter().all(|step| !matches!(step, ReadStep::Whole(_))), "{missing}");
+            let steps: Vec<NonMoneyReadStep> = rest.map(|(_, record)| reader.take(record)).collect();
+            assert!(steps.iter().all(|step| !matches!(step, NonMoneyReadStep::Whole(_))), "{missing}");
         }
     }
 }

@@ -57,14 +57,18 @@ impl AccountOpening {
             ledger: opened.ledger,
             code: opened.code,
             flags: if is_imported { TransferFlags::IMPORTED } else { TransferFlags::NONE },
-            timestamp: if is_imported { next_timestamp(opened.timestamp) } else { Timestamp::ZERO },
+            timestamp: if is_imported {
+                opening_transfer_timestamp(opened.timestamp)
+            } else {
+                Timestamp::ZERO
+            },
             ..Transfer::default()
         }
     }
 }
 
 /// Returns the transfer's timestamp, which directly follows the account's.
-pub(crate) fn next_timestamp(timestamp: Timestamp) -> Timestamp {
+pub(crate) fn opening_transfer_timestamp(timestamp: Timestamp) -> Timestamp {
     Timestamp::new(timestamp.get().saturating_add(1))
 }
 

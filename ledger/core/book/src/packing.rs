@@ -12,7 +12,7 @@ impl Book {
     /// [`Book::serve`] has excluded, and shrinks their indexes. No result, digest or checkpoint changes.
     ///
     /// Takes time proportional to the size of the book, unless the served slots are those of the last call.
-    pub fn pack_unserved(&mut self) {
+    pub fn pack_unserved_customers(&mut self) {
         if self.accounts.served == self.accounts.packed_for {
             return;
         }
@@ -21,7 +21,7 @@ impl Book {
         let is_cold: Vec<bool> = (0..accounts.len()).map(|slot| !is_served(slot)).collect();
         if is_cold.contains(&true) {
             let is_cold_account = |slot: AccountSlot| is_cold[slot_to_index(slot)];
-            self.loans.register.pack_moved();
+            self.loans.register.pack_moved_loans();
             self.deposits.records.pack_cold_records(&|_, deposit| is_cold_account(deposit.account));
             self.decisions.records.pack_cold_records(&|_, decision| !decision.is_served());
             self.receivables.pack_moved_claims(&|debtor| !accounts.serves(debtor));
@@ -32,7 +32,7 @@ impl Book {
 
     /// Returns the bytes allocated for accounts, loans and loan events with their id indexes, and for the
     /// records of deposits, credit decisions, claims and assignments. The rest of the book is not counted.
-    pub fn record_bytes(&self) -> usize {
+    pub fn allocated_record_bytes(&self) -> usize {
         let parts = [
             self.accounts.allocated_bytes(),
             self.loans.register.allocated_bytes(),

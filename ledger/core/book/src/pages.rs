@@ -2,7 +2,7 @@
 //! disk.
 //!
 //! **Invariants.** A slot never moves. Between [`PagedTable::freeze`] and the last page returned by
-//! [`PagedTable::take_frozen`], every page that was dirty at the freeze is copied exactly once, in its state
+//! [`PagedTable::take_frozen_pages`], every page that was dirty at the freeze is copied exactly once, in its state
 //! at the freeze: either by `take_frozen` or by an earlier write. A checkpoint therefore sees a single point
 //! in time while commands continue.
 //!
@@ -76,7 +76,7 @@ pub fn page_bytes<T: Record>(records: &[T]) -> Vec<u8> {
 struct AlignedPage<T, const PER_PAGE: usize>([T; PER_PAGE]);
 
 /// The representation of a page in memory.
-enum StoredPage<T, const PER_PAGE: usize> {
+enum PageRepresentation<T, const PER_PAGE: usize> {
     Plain(Box<AlignedPage<T, PER_PAGE>>),
     Packed(Box<PackedPage<T>>),
     /// Some records are only in the checkpoint.
@@ -98,7 +98,7 @@ struct CopyOnWriteRecord<T> {
 
 /// A growable table of records. `PER_PAGE` is the number of records that fit in a page.
 pub struct PagedTable<T, const PER_PAGE: usize> {
-    pages: Vec<StoredPage<T, PER_PAGE>>,
+    pages: Vec<PageRepresentation<T, PER_PAGE>>,
     /// Whether a packed page holds a temporary copy of its cold records.
     has_unpacked: AtomicBool,
     states: Vec<PageCheckpointState>,
@@ -168,23 +168,23 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     #[inline]
     pub fn get(&self, slot: usize) -> &T {
         let (page, index_in_page) = Self::page_and_index(slot);
-        if let StoredPage::Plain(page) = &self.pages[page] {
+        if let PageRepresentation::Plain(page) = &self.pages[page] {
             return &page.0[index_in_page];
         }
-        self.get_compacted(page, index_in_page)
+        self.get_from_compacted_page(page, index_in_page)
     }
 
     /// The rare cases of [`PagedTable::get`], apart so that the usual one is inlined.
     #[cold]
     #[inline(never)]
-    fn get_compacted(&self, page: usize, index_in_page: usize) -> &T {
+    fn get_from_compacted_page(&self, page: usize, index_in_page: usize) -> &T {
         match &self.pages[page] {
-            StoredPage::Plain(page) => &page.0[index_in_page],
-            StoredPage::Packed(page) => {
+            PageRepresentation::Plain(page) => &page.0[index_in_page],
+            PageRepresentation::Packed(page) => {
                 page.get(index_in_page, || self.has_unpacked.store(true, Ordering::Relaxed))
             }
-            StoredPage::Sparse(page) => page.get(index_in_page).expect(RESIDENCY_INVARIANT),
-            StoredPage::Absent => unreachable!("{RESIDENCY_INVARIANT}"),
+            PageRepresentation::Sparse(page) => page.get(index_in_page).expect(RESIDENCY_INVARIANT),
+            PageRepresentation::Absent => unreachable!("{RESIDENCY_INVARIANT}"),
         }
     }
 
@@ -192,7 +192,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     #[inline]
     pub(crate) fn prefetch(&self, slot: usize) {
         let (page, index_in_page) = Self::page_and_index(slot);
-        if let Some(StoredPage::Plain(page)) = self.pages.get(page) {
+        if let Some(PageRepresentation::Plain(page)) = self.pages.get(page) {
             crate::cpu_cache::prefetch(&page.0[index_in_page]);
         }
     }
@@ -208,12 +208,12 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     #[inline]
     fn read_in_page(&self, page: usize, index_in_page: usize) -> T {
         match &self.pages[page] {
-            StoredPage::Plain(page) => page.0[index_in_page],
-            StoredPage::Packed(page) => page.read(index_in_page),
-            StoredPage::Sparse(sparse) => {
+            PageRepresentation::Plain(page) => page.0[index_in_page],
+            PageRepresentation::Packed(page) => page.read(index_in_page),
+            PageRepresentation::Sparse(sparse) => {
                 sparse.get(index_in_page).copied().unwrap_or_else(|| self.read_evicted(page, index_in_page))
             }
-            StoredPage::Absent => self.read_evicted(page, index_in_page),
+            PageRepresentation::Absent => self.read_evicted(page, index_in_page),
         }
     }
 
@@ -225,10 +225,12 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             self.mark_dirty(page, index_in_page);
         }
         match &mut self.pages[page] {
-            StoredPage::Plain(page) => &mut page.0[index_in_page],
-            StoredPage::Packed(page) => page.get_mut(index_in_page, || *self.has_unpacked.get_mut() = true),
-            StoredPage::Sparse(page) => page.get_mut(index_in_page).expect(RESIDENCY_INVARIANT),
-            StoredPage::Absent => unreachable!("{RESIDENCY_INVARIANT}"),
+            PageRepresentation::Plain(page) => &mut page.0[index_in_page],
+            PageRepresentation::Packed(page) => {
+                page.get_mut(index_in_page, || *self.has_unpacked.get_mut() = true)
+            }
+            PageRepresentation::Sparse(page) => page.get_mut(index_in_page).expect(RESIDENCY_INVARIANT),
+            PageRepresentation::Absent => unreachable!("{RESIDENCY_INVARIANT}"),
         }
     }
 
@@ -236,7 +238,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     pub fn push(&mut self, record: T) -> usize {
         let slot = self.len;
         if slot.is_multiple_of(PER_PAGE) {
-            self.pages.push(StoredPage::Plain(empty_page()));
+            self.pages.push(PageRepresentation::Plain(empty_page()));
             self.states.push(PageCheckpointState::Dirty);
             self.last_saved.push(0);
         }
@@ -257,20 +259,20 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
 
     fn page_records(&self, page: usize) -> Vec<T> {
         match &self.pages[page] {
-            StoredPage::Plain(plain) => plain.0.to_vec(),
-            StoredPage::Packed(packed) => (0..PER_PAGE).map(|index| packed.read(index)).collect(),
-            StoredPage::Sparse(sparse) => {
-                let stored = self.stored_records(page).into_iter().enumerate();
+            PageRepresentation::Plain(plain) => plain.0.to_vec(),
+            PageRepresentation::Packed(packed) => (0..PER_PAGE).map(|index| packed.read(index)).collect(),
+            PageRepresentation::Sparse(sparse) => {
+                let stored = self.read_checkpoint_records(page).into_iter().enumerate();
                 stored.map(|(index, record)| sparse.get(index).copied().unwrap_or(record)).collect()
             }
-            StoredPage::Absent => self.stored_records(page),
+            PageRepresentation::Absent => self.read_checkpoint_records(page),
         }
     }
 
     /// Packs the records that `is_cold` selects by slot and value.
     pub(crate) fn pack_cold_records(&mut self, is_cold: &dyn Fn(usize, &T) -> bool) {
         for page in 0..self.pages.len() {
-            if matches!(self.pages[page], StoredPage::Sparse(_) | StoredPage::Absent) {
+            if matches!(self.pages[page], PageRepresentation::Sparse(_) | PageRepresentation::Absent) {
                 continue;
             }
             let records = self.page_records(page);
@@ -278,7 +280,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             let flag = |(slot, record): (usize, &T)| slot < self.len && is_cold(slot, record);
             let flags: Vec<bool> = slots.zip(&records).map(flag).collect();
             if flags.contains(&true) {
-                self.pages[page] = StoredPage::Packed(Box::new(PackedPage::new(&records, &flags)));
+                self.pages[page] = PageRepresentation::Packed(Box::new(PackedPage::new(&records, &flags)));
             }
         }
     }
@@ -289,7 +291,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             return;
         }
         for page in &mut self.pages {
-            if let StoredPage::Packed(page) = page {
+            if let PageRepresentation::Packed(page) = page {
                 page.free_unpacked_records();
             }
         }
@@ -297,11 +299,11 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
 
     /// Returns the number of bytes allocated for pages.
     pub(crate) fn allocated_bytes(&self) -> usize {
-        let bytes = |page: &StoredPage<T, PER_PAGE>| match page {
-            StoredPage::Plain(page) => size_of_val(&**page),
-            StoredPage::Packed(page) => page.allocated_bytes(),
-            StoredPage::Sparse(page) => page.allocated_bytes(),
-            StoredPage::Absent => 0,
+        let bytes = |page: &PageRepresentation<T, PER_PAGE>| match page {
+            PageRepresentation::Plain(page) => size_of_val(&**page),
+            PageRepresentation::Packed(page) => page.allocated_bytes(),
+            PageRepresentation::Sparse(page) => page.allocated_bytes(),
+            PageRepresentation::Absent => 0,
         };
         self.pages.iter().map(bytes).sum()
     }
@@ -309,7 +311,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     #[cold]
     fn mark_dirty(&mut self, page: usize, index_in_page: usize) {
         if self.states[page] == PageCheckpointState::Frozen {
-            self.save_record(page, index_in_page);
+            self.save_frozen_record(page, index_in_page);
             if !self.saved.len().is_multiple_of(WRITES_PER_COPY) {
                 return;
             }
@@ -319,7 +321,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         self.states[page] = PageCheckpointState::Dirty;
     }
 
-    fn save_record(&mut self, page: usize, index_in_page: usize) {
+    fn save_frozen_record(&mut self, page: usize, index_in_page: usize) {
         let (record, previous) = (self.read_in_page(page, index_in_page), self.last_saved[page]);
         let index_in_page = u16::try_from(index_in_page).expect("a page has at most 2^16 records");
         self.saved.push(CopyOnWriteRecord { record, index_in_page, previous });
@@ -330,8 +332,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// Copies a page in its state at the freeze.
     fn copy_frozen_page(&mut self, page: usize) -> PageCopy {
         let mut bytes = match &self.pages[page] {
-            StoredPage::Plain(page) => page_bytes(&page.0),
-            StoredPage::Packed(_) | StoredPage::Sparse(_) | StoredPage::Absent => {
+            PageRepresentation::Plain(page) => page_bytes(&page.0),
+            PageRepresentation::Packed(_) | PageRepresentation::Sparse(_) | PageRepresentation::Absent => {
                 page_bytes(&self.page_records(page))
             }
         };
@@ -400,7 +402,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let mut page: Box<AlignedPage<T, PER_PAGE>> = empty_page();
         let records = page.0.as_mut_bytes();
         records.copy_from_slice(&bytes[..records.len()]);
-        self.pages.push(StoredPage::Plain(page));
+        self.pages.push(PageRepresentation::Plain(page));
         self.states.push(PageCheckpointState::Clean);
         self.last_saved.push(0);
     }
@@ -411,8 +413,11 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let page = self.pages.len().saturating_sub(1);
         let first = u32::try_from(page.saturating_mul(PER_PAGE)).unwrap_or(u32::MAX);
         let records = match self.pages.last() {
-            Some(StoredPage::Plain(page)) => &page.0[..],
-            Some(StoredPage::Packed(_) | StoredPage::Sparse(_) | StoredPage::Absent) | None => &[],
+            Some(PageRepresentation::Plain(page)) => &page.0[..],
+            Some(
+                PageRepresentation::Packed(_) | PageRepresentation::Sparse(_) | PageRepresentation::Absent,
+            )
+            | None => &[],
         };
         (first..).zip(records)
     }
@@ -480,7 +485,7 @@ mod tests {
             }
             assert_eq!(packed.read(slot), *plain.get(slot));
         }
-        assert!(packed.pages.iter().any(|page| matches!(page, StoredPage::Packed(_))));
+        assert!(packed.pages.iter().any(|page| matches!(page, PageRepresentation::Packed(_))));
         packed.free_unpacked_records();
         assert!(packed.values().eq(plain.iter().copied()));
     }

@@ -240,15 +240,15 @@ impl Pendings {
         slot: AccountSlot,
         balances: Balances,
     ) -> impl Iterator<Item = &Pending> {
-        let has_unrecorded = self.without_unrecorded(slot, balances) != balances;
+        let has_unrecorded = self.to_journal_balances(slot, balances) != balances;
         let all = has_unrecorded.then(|| self.unrecorded()).into_iter().flatten();
         all.filter(move |pending| [pending.debit, pending.credit].contains(&slot))
     }
 
     /// Returns the in-flight cross-shard payment with this id.
     #[inline]
-    pub(crate) fn get_unrecorded(&self, id: TransferId) -> Option<&Pending> {
-        if self.unrecorded_len == 0 || self.unrecorded_highest.are_all_below(id.get()) {
+    pub(crate) fn find_in_flight_payment(&self, id: TransferId) -> Option<&Pending> {
+        if self.unrecorded_len == 0 || self.unrecorded_highest.is_above_recorded_ids(id.get()) {
             return None;
         }
         self.get(id).filter(|pending| !pending.is_recorded())
@@ -256,7 +256,7 @@ impl Pendings {
 
     /// Converts an account's current balances to its balances according to the journal.
     #[inline]
-    pub(crate) fn without_unrecorded(&self, slot: AccountSlot, balances: Balances) -> Balances {
+    pub(crate) fn to_journal_balances(&self, slot: AccountSlot, balances: Balances) -> Balances {
         if self.unrecorded_len == 0 { balances } else { self.recorded.recorded_balances(slot, balances) }
     }
 

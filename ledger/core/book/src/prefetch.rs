@@ -74,7 +74,7 @@ impl Named {
                     .extend(events.iter().filter(|event| event.has_balance()).map(|event| event.transfer_id));
             }
             Command::Loans(body) => keys.ids.extend(LoanCommand::transfer_ids(body)),
-            Command::Agreements(body) => keys.ids.extend(AgreementCommand::transfer_ids(body)),
+            Command::Agreements(body) => keys.ids.extend(AgreementCommand::referenced_transfer_ids(body)),
             Command::SetLimits(_)
             | Command::Batch(_)
             | Command::Behave(_)

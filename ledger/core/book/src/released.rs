@@ -165,7 +165,7 @@ impl Accounts {
     }
 
     pub fn slot_at_stamp(&self, timestamp: Timestamp) -> usize {
-        self.slot_at_timestamp(timestamp)
+        self.first_slot_at_or_after(timestamp)
     }
 
     pub fn has_stamp(&self, timestamp: Timestamp) -> bool {
@@ -333,7 +333,7 @@ impl AgreementCommand {
 #[doc(hidden)]
 impl LoanCommand {
     pub fn refusal(&self) -> Option<ProductStatus> {
-        self.rejection()
+        self.unencodable_product_status()
     }
 }
 

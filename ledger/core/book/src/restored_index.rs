@@ -69,14 +69,14 @@ const THREADED_IDS_MIN: usize = 1 << 18;
 /// The index of a table that is being restored. It is built concurrently with restoring the pages that follow
 /// the table.
 #[derive(Default)]
-pub(crate) struct RestoredIndex {
+pub(crate) struct RestoreIndexBuilder {
     hashed: Option<HashedSlots>,
     count: usize,
     added: usize,
     builder: Option<JoinHandle<SlotIndex>>,
 }
 
-impl RestoredIndex {
+impl RestoreIndexBuilder {
     /// Creates an index for `count` ids.
     pub(crate) fn for_id_count(count: u64) -> Self {
         let count = usize::try_from(count).unwrap_or(usize::MAX);
@@ -122,7 +122,7 @@ mod tests {
 
     fn assert_all_found(count: u32) {
         let ids: Vec<u128> = (0..u128::from(count)).map(|n| n.wrapping_mul(0x1_0000_0001)).collect();
-        let mut index = RestoredIndex::for_id_count(u64::from(count));
+        let mut index = RestoreIndexBuilder::for_id_count(u64::from(count));
         // The last page is only partly filled.
         let pages = ids.iter().copied().chain([0; 77]).collect::<Vec<_>>();
         pages.chunks(1_000).for_each(|page| index.add_page(page.iter().copied()));

@@ -88,12 +88,12 @@ impl SkippedPages {
     /// Returns whether a page must be left out of the restore.
     pub fn contains(&self, table: u16, page: u32) -> bool {
         let flag = |flags: &Vec<bool>| flags.get(usize::try_from(page).ok()?).copied();
-        describes_retirement(table) || self.absent.get(&table).and_then(flag).unwrap_or(false)
+        is_retirement_metadata_table(table) || self.absent.get(&table).and_then(flag).unwrap_or(false)
     }
 }
 
 /// Returns whether a table only describes retired records. A restore that loads every record ignores it.
-pub(crate) fn describes_retirement(table: u16) -> bool {
+pub(crate) fn is_retirement_metadata_table(table: u16) -> bool {
     matches!(Table::from_number(table), Some(Table::Retirement | Table::RetiredIds))
 }
 

@@ -85,7 +85,7 @@ impl Book {
     fn advance_sweep(&mut self, stage: RetirementSweepStage, horizon: Day) -> Option<RetirementSweepStage> {
         let register = &mut self.loans.register;
         match stage {
-            RetirementSweepStage::Index => Some(if self.index_step(horizon) {
+            RetirementSweepStage::Index => Some(if self.advance_stored_indexes(horizon) {
                 RetirementSweepStage::Index
             } else {
                 RetirementSweepStage::Loans(0)
@@ -100,7 +100,7 @@ impl Book {
             }
             RetirementSweepStage::Facts(page) => Some(
                 register
-                    .retire_facts(page)
+                    .retire_origination_records(page)
                     .map_or(RetirementSweepStage::Cases(0), RetirementSweepStage::Facts),
             ),
             RetirementSweepStage::Cases(page) => Some(
@@ -130,14 +130,14 @@ impl Book {
     }
 
     /// Compacts a stored index or adds a batch of ids to one. Returns `false` if there is no such work.
-    fn index_step(&mut self, horizon: Day) -> bool {
+    fn advance_stored_indexes(&mut self, horizon: Day) -> bool {
         let mut unstored = 0_usize;
         for (_, table) in self.tiered_tables().0 {
             for index in table.stored_indexes() {
                 if index.compact_step() {
                     return true;
                 }
-                unstored = unstored.saturating_add(index.unstored_pages());
+                unstored = unstored.saturating_add(index.unstored_page_count());
             }
         }
         if unstored >= UNSTORED_PAGES_MAX {

@@ -45,7 +45,7 @@ pub fn reversed_payment_id(transfer: &Transfer) -> Option<TransferId> {
 
 /// Returns the number of rejected attempts to reverse `payment` before the attempt with this id, or `None` if
 /// the id is not such an attempt.
-pub(crate) fn attempts_before(id: TransferId, payment: TransferId) -> Option<u64> {
+pub(crate) fn rejected_attempts_before(id: TransferId, payment: TransferId) -> Option<u64> {
     let mut attempts = 0..if may_be_reversal_id(id) { REVERSAL_ATTEMPTS_MAX } else { 0 };
     attempts.find(|rejected| further_reversal_id(payment, *rejected) == id)
 }
@@ -89,7 +89,10 @@ mod tests {
         assert_eq!((reversal_id(paid), reversed_payment_id(&reversal)), (id, Some(paid)));
         let retry = Transfer { id: TransferId::new(SECOND_ID), user_data_64: 1, ..reversal };
         assert_eq!((reversed_payment_id(&retry), previous_attempt_id(&retry)), (Some(paid), Some(id)));
-        assert_eq!([id, retry.id, paid].map(|id| attempts_before(id, paid)), [Some(0), Some(1), None]);
+        assert_eq!(
+            [id, retry.id, paid].map(|id| rejected_attempts_before(id, paid)),
+            [Some(0), Some(1), None]
+        );
         assert_eq!(reversed_payment_id(&Transfer { user_data_64: 1, ..reversal }), None);
         assert_eq!(reversed_payment_id(&Transfer { user_data_128: 8, ..reversal }), None);
         assert_eq!(reversed_payment_id(&Transfer { user_data_128: 0, ..reversal }), None);

@@ -76,7 +76,7 @@ impl Book {
         }
         self.split_deposits(moving, side);
         let is_parent = side == Side::Parent;
-        self.split_collections(is_parent);
+        self.adjust_collections_after_split(is_parent);
         self.receivables.split_discounts(|debtor| moving.holds(debtor), is_parent, today.number());
     }
 
@@ -92,8 +92,11 @@ impl Book {
                 let group = self.deposits.accrual_group_of(index);
                 let (terms, from) =
                     (self.deposits.terms_since_opening(index), self.deposits.accrues_from(index));
-                let earned =
-                    Accruing { terms: &terms }.earned_by(&self.accruing_balances(index, today), from, today);
+                let earned = Accruing { terms: &terms }.earned_by(
+                    &self.balances_earning_agreed_interest(index, today),
+                    from,
+                    today,
+                );
                 moved.entry(group).or_default().add(&earned, true);
             }
         }

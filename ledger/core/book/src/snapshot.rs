@@ -14,7 +14,7 @@ use crate::callers::CallerTrackingState;
 use crate::collections::{CollectionCaseRegister, CollectionTables};
 use crate::decision::register::{DecisionTable, Decisions};
 use crate::deposit::register::{ClosingBalanceTable, DepositTable, Deposits};
-use crate::deposit::value_days::PackedTable;
+use crate::deposit::value_days::PackedValueDaysTable;
 use crate::error::RestoreError;
 use crate::journal::{Chunk, OpeningBalance, PartPost};
 use crate::loan::loans::Loans;
@@ -26,9 +26,10 @@ use crate::pendings::{Pending, Pendings};
 use crate::purpose::register::Purposes;
 use crate::quantity::Timestamp;
 use crate::receivables::register::{ReceivableTables, Receivables};
-use crate::restored_index::RestoredIndex;
+use crate::restored_index::RestoreIndexBuilder;
 use crate::retirement::{
-    PageSource, RecordRetirementState, RetiredListError, SkippedPages, TieredTables, describes_retirement,
+    PageSource, RecordRetirementState, RetiredListError, SkippedPages, TieredTables,
+    is_retirement_metadata_table,
 };
 use crate::tail::Tail;
 use crate::transfer::Transfer;
@@ -181,7 +182,7 @@ impl Book {
         self.deposits.take_frozen(pages_max, &mut pages);
         self.decisions.take_frozen(pages_max, &mut pages);
         self.collections.take_frozen(pages_max, &mut pages);
-        self.receivables.take_frozen(pages_max, &mut pages);
+        self.receivables.take_frozen_pages(pages_max, &mut pages);
         pages
     }
 
@@ -192,9 +193,9 @@ impl Book {
             || self.pendings.table.has_frozen()
             || self.loans.register.has_frozen()
             || self.deposits.has_frozen()
-            || self.decisions.records.has_frozen()
+            || self.decisions.records.has_frozen_pages()
             || self.collections.has_frozen()
-            || self.receivables.has_frozen()
+            || self.receivables.has_frozen_pages()
     }
 }
 
@@ -203,7 +204,7 @@ impl Book {
 pub struct Restore {
     header: Header,
     accounts: PagedTable<crate::account::Account, { per_page::<crate::account::Account>() }>,
-    account_ids: RestoredIndex,
+    account_ids: RestoreIndexBuilder,
     limits: PagedTable<crate::accounts::LimitRecord, { per_page::<crate::accounts::LimitRecord>() }>,
     pendings: PagedTable<Pending, { per_page::<Pending>() }>,
     records: PagedTable<Transfer, { per_page::<Transfer>() }>,
@@ -221,7 +222,7 @@ pub struct Restore {
     receivables: ReceivableTables,
     deposit_records: DepositTable,
     deposit_steps: ClosingBalanceTable,
-    value_days: PackedTable,
+    value_days: PackedValueDaysTable,
     behaviour: Behaviour,
     callers: CallerTrackingState,
     retirement: RecordRetirementState,
@@ -251,7 +252,7 @@ impl Restore {
         };
         Self {
             header: *header,
-            account_ids: RestoredIndex::for_id_count(header.accounts),
+            account_ids: RestoreIndexBuilder::for_id_count(header.accounts),
             loan_tables: LoanTables::for_record_counts(loan_counts),
             ..Self::default()
         }
@@ -276,11 +277,11 @@ impl Restore {
             self.collections.tiered_table(),
         ];
         self.skipped = self.retirement.prepare_restore(source, tables)?;
-        self.loan_tables.size_indexes();
+        self.loan_tables.presize_id_indexes();
         Ok(self.skipped.clone())
     }
 
-    fn restore_accounts(&mut self, bytes: &[u8]) {
+    fn restore_account_page(&mut self, bytes: &[u8]) {
         self.accounts.restore_page(bytes);
         self.account_ids.add_page(self.accounts.last_restored_page().map(|(_, account)| account.id.get()));
     }
@@ -298,7 +299,7 @@ impl Restore {
             return Err(RestoreError::PageSize { table, page, bytes: bytes.len(), expected: PAGE_BYTES });
         }
         let expected = self.next.entry(table).or_default();
-        if describes_retirement(table) {
+        if is_retirement_metadata_table(table) {
             *expected = page;
         } else {
             while self.skipped.contains(table, *expected) {
@@ -310,7 +311,7 @@ impl Restore {
         }
         *expected = page.saturating_add(1);
         match Table::from_number(table) {
-            Some(Table::Accounts) => self.restore_accounts(bytes),
+            Some(Table::Accounts) => self.restore_account_page(bytes),
             Some(Table::Limits) => self.limits.restore_page(bytes),
             Some(Table::Pendings) => self.pendings.restore_page(bytes),
             Some(Table::Records) => self.records.restore_page(bytes),
@@ -356,10 +357,10 @@ impl Restore {
     /// # Errors
     /// Returns an error message if the header and the pages are inconsistent.
     pub fn finish(self) -> Result<Book, String> {
-        self.assemble().map_err(|error| error.to_string())
+        self.assemble_book().map_err(|error| error.to_string())
     }
 
-    fn assemble(mut self) -> Result<Book, RestoreError> {
+    fn assemble_book(mut self) -> Result<Book, RestoreError> {
         fn finish_table<T: Record, const N: usize>(
             name: &'static str,
             table: &mut PagedTable<T, N>,

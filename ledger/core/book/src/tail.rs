@@ -28,7 +28,7 @@ impl ChunkIndex {
 
     #[inline]
     fn find<'a>(&self, chunk: &'a Chunk, id: TransferId) -> Option<&'a Transfer> {
-        if self.highest.are_all_below(id.get()) {
+        if self.highest.is_above_recorded_ids(id.get()) {
             return None;
         }
         let record_at = |position| &chunk.records[slot_to_index(AccountSlot::new(position))];
@@ -121,7 +121,7 @@ impl Tail {
         if let Some(record) = self.index.find(&self.open, id) {
             return Some(record);
         }
-        if self.highest_in_full.are_all_below(id.get()) {
+        if self.highest_in_full.is_above_recorded_ids(id.get()) {
             return None;
         }
         self.full.iter().rev().find_map(|(chunk, index)| index.find(chunk, id))
@@ -133,8 +133,9 @@ impl Tail {
     pub(crate) fn prefetch_index_entries(&self, id: TransferId) {
         let hash = hash_of(id.get());
         self.index.ids.prefetch(hash);
-        if !self.highest_in_full.are_all_below(id.get()) {
-            let searched = self.full.iter().filter(|(_, index)| !index.highest.are_all_below(id.get()));
+        if !self.highest_in_full.is_above_recorded_ids(id.get()) {
+            let searched =
+                self.full.iter().filter(|(_, index)| !index.highest.is_above_recorded_ids(id.get()));
             searched.for_each(|(_, index)| index.ids.prefetch(hash));
         }
     }
@@ -161,7 +162,7 @@ impl Tail {
     /// Makes space for one record and returns the number of its chunk plus one. The accounts that the record
     /// touches must be marked with this value.
     #[inline]
-    pub(crate) fn reserve_record(&mut self) -> u32 {
+    pub(crate) fn reserve_record_space(&mut self) -> u32 {
         if self.open.records.len() == CHUNK_RECORDS {
             self.close_chunk();
         }

@@ -35,7 +35,7 @@ fn funders(count: u128) -> Vec<Funder> {
 /// Returns the status for a product, passing it through the log encoding if it is admitted.
 fn put_product_status(product: &Product) -> ProductStatus {
     let command = LoanCommand::PutProduct(Box::new(product.clone()));
-    if let Some(status) = command.rejection() {
+    if let Some(status) = command.unencodable_product_status() {
         return status;
     }
     let body = command.encode();

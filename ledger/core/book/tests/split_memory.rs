@@ -73,7 +73,7 @@ fn split(book: &mut Book, side: Side) {
     book.split_loans(&moving, side);
     let served = if side == Side::Parent { staying } else { moving };
     book.serve(&served, &served);
-    book.pack_unserved();
+    book.pack_unserved_customers();
 }
 
 #[test]
@@ -82,20 +82,20 @@ fn both_sides_of_a_split_keep_at_most_60_percent() {
     let mut served_loans = 0;
     for side in [Side::Parent, Side::Child] {
         let mut book = bank(customers, customers);
-        let (before, accounts) = (book.record_bytes(), book.accounts().len());
+        let (before, accounts) = (book.allocated_record_bytes(), book.accounts().len());
         split(&mut book, side);
-        let after = book.record_bytes();
+        let after = book.allocated_record_bytes();
         println!("{side:?}: {accounts} accounts, {before} bytes before, {after} after");
         assert!(after * 100 <= before * 60, "{side:?}: {before} bytes before, {after} after");
 
         // Reports unpack nothing. An audit does, until the copies are released.
         served_loans += u128::from(book.portfolio().products[0].open.loans);
         book.loans().feed(&mut |_| ());
-        assert_eq!(book.record_bytes(), after);
+        assert_eq!(book.allocated_record_bytes(), after);
         assert_eq!(book.loans().audit(book.accounts()), Vec::<String>::new());
-        assert!(book.record_bytes() > after);
+        assert!(book.allocated_record_bytes() > after);
         apply(&mut book, &Command::Pulse);
-        assert_eq!(book.record_bytes(), after);
+        assert_eq!(book.allocated_record_bytes(), after);
     }
     assert_eq!(served_loans, customers - 10, "each loan is served by one side");
 }

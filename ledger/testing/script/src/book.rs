@@ -3,7 +3,7 @@
 use crate::{LoanQuery, LoanQueryResult, Subject};
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::view::LoanView;
-use fen_book::microfinance::view::{SecurityView, TakingsView};
+use fen_book::microfinance::view::{LoanSecurityView, TakingsLoanView};
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
@@ -82,10 +82,10 @@ impl Subject for BookSubject {
         assert_eq!(self.book.receivables().faults(), Vec::<String>::new());
         self.book.receivable(id)
     }
-    fn takings_loan(&mut self, id: u128) -> Option<TakingsView> {
+    fn takings_loan(&mut self, id: u128) -> Option<TakingsLoanView> {
         self.book.takings_loan(id)
     }
-    fn loan_security(&mut self, id: u128) -> Option<SecurityView> {
+    fn loan_security(&mut self, id: u128) -> Option<LoanSecurityView> {
         self.book.loan_security(id)
     }
     fn report(&mut self, report: Report) -> ReportResults {

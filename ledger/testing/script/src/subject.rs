@@ -5,7 +5,7 @@ use fen_book::loan::order::{LoanId, Reschedule};
 use fen_book::loan::quote::PayoffQuote;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
-use fen_book::microfinance::view::{SecurityView, TakingsView};
+use fen_book::microfinance::view::{LoanSecurityView, TakingsLoanView};
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
@@ -41,7 +41,7 @@ impl LoanQuery {
     pub fn run(self, book: &Book) -> LoanQueryResult {
         let result = match self {
             Self::Quote(loan, on) => {
-                book.loans().quote(loan, on, book.accounts()).map(LoanQueryResult::Quote)
+                book.loans().quote_payoff(loan, on, book.accounts()).map(LoanQueryResult::Quote)
             }
             Self::Preview(loan, change, on) => {
                 book.preview_reschedule(loan, change, on).map(Box::new).map(LoanQueryResult::Preview)
@@ -97,11 +97,11 @@ pub trait Subject {
         panic!("this ledger implementation does not support receivables (receivable {id})")
     }
     /// Returns a takings loan as of the business date.
-    fn takings_loan(&mut self, id: u128) -> Option<TakingsView> {
+    fn takings_loan(&mut self, id: u128) -> Option<TakingsLoanView> {
         panic!("this ledger implementation does not support takings loans (loan {id})")
     }
     /// Returns a loan's security.
-    fn loan_security(&mut self, id: u128) -> Option<SecurityView> {
+    fn loan_security(&mut self, id: u128) -> Option<LoanSecurityView> {
         panic!("this ledger implementation does not support security (loan {id})")
     }
     /// Runs a report of the query table.

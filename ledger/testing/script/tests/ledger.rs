@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::deposit::view::DepositView;
-use fen_book::microfinance::view::{SecurityView, TakingsView};
+use fen_book::microfinance::view::{LoanSecurityView, TakingsLoanView};
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
@@ -132,10 +132,10 @@ impl Subject for FaultyDiskSubject {
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
         self.ledger().look(move |book| book.receivable(id)).unwrap()
     }
-    fn takings_loan(&mut self, id: u128) -> Option<TakingsView> {
+    fn takings_loan(&mut self, id: u128) -> Option<TakingsLoanView> {
         self.ledger().look(move |book| book.takings_loan(id)).unwrap()
     }
-    fn loan_security(&mut self, id: u128) -> Option<SecurityView> {
+    fn loan_security(&mut self, id: u128) -> Option<LoanSecurityView> {
         self.ledger().look(move |book| book.loan_security(id)).unwrap()
     }
     fn report(&mut self, report: Report) -> ReportResults {
@@ -196,10 +196,10 @@ impl Subject for InMemorySubject {
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
         self.0.look(move |book| book.receivable(id)).unwrap()
     }
-    fn takings_loan(&mut self, id: u128) -> Option<TakingsView> {
+    fn takings_loan(&mut self, id: u128) -> Option<TakingsLoanView> {
         self.0.look(move |book| book.takings_loan(id)).unwrap()
     }
-    fn loan_security(&mut self, id: u128) -> Option<SecurityView> {
+    fn loan_security(&mut self, id: u128) -> Option<LoanSecurityView> {
         self.0.look(move |book| book.loan_security(id)).unwrap()
     }
     fn report(&mut self, report: Report) -> ReportResults {

@@ -61,7 +61,7 @@ impl Replica {
     pub(super) fn checkpoint(&mut self, meanwhile: impl FnOnce(&mut Self)) -> Fallible<()> {
         let (header, mut pages) = self.shard.freeze(SegmentNumber::FIRST);
         meanwhile(self);
-        while let Some(more) = self.shard.with_storage(|shard| shard.take_frozen(3))? {
+        while let Some(more) = self.shard.catch_storage_failure(|shard| shard.take_frozen(3))? {
             pages.extend(more);
         }
         let previous = self.store.hold_current();

@@ -90,7 +90,7 @@ fn run_random_scenario(seed: u128) {
     );
     assert_eq!(retired_record_count(&bank.reference), 0);
     let (book, expected) = (bank.retiring.shard.book(), bank.reference.shard.book());
-    assert!(book.record_bytes() < expected.record_bytes() * 3 / 4);
+    assert!(book.allocated_record_bytes() < expected.allocated_record_bytes() * 3 / 4);
     assert_eq!(book.loans().audit(book.accounts()), Vec::<String>::new());
     assert_same_books(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
     split(&mut bank, if seed.is_multiple_of(2) { Side::Parent } else { Side::Child });

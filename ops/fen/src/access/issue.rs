@@ -46,7 +46,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let request = request.transpose()?;
     let out = arguments.out.clone().unwrap_or_else(|| principal.short_name().replace('/', "-").into());
     let ca = CaDirectory::open(&arguments.authority).map_err(with_help)?;
-    ca.issue_principal(principal, request.as_deref(), &out, *days).map_err(with_help)?;
+    ca.issue_principal_certificate(principal, request.as_deref(), &out, *days).map_err(with_help)?;
     let out_dir = out.display().to_string();
     print_stdout(&if json {
         let output = serde_json::json!({"principal": principal, "folder": out_dir, "days": days, "has_key": request.is_none()});

@@ -216,7 +216,7 @@ pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(
     let (backup_dir, name) = (options.keys.backup_dir(&options.folder)?, options.backup.as_deref());
     let restored = match &target {
         Some(target) => {
-            backup::restore_until(backup_dir, (name, target), &configs, options.node, &on_progress)
+            backup::restore_to_point_in_time(backup_dir, (name, target), &configs, options.node, &on_progress)
         }
         None => backup::restore(backup_dir, name, &configs, options.node, &on_progress),
     };

@@ -77,18 +77,20 @@ pub(super) fn run_issue(options: &IssueCertificateArguments, json: bool) -> Resu
         lines.push(format!("created a new CA in {dir}; keep {dir}/authority.key off the nodes"));
     }
     for config in &configs {
-        authority.issue_node(config, options.days).map_err(ca_failure)?;
+        authority.issue_node_certificate(config, options.days).map_err(ca_failure)?;
         let file = config.security.certificate.as_deref().unwrap_or(&options.authority);
         lines.push(format!("node {}: {}, for {} days", config.node, file.display(), options.days));
     }
     for node in &options.nodes {
         let dir = Path::new("nodes");
-        let file = authority.issue_node_to(*node, &options.host, dir, options.days).map_err(ca_failure)?;
+        let file = authority
+            .issue_node_certificate_to_dir(*node, &options.host, dir, options.days)
+            .map_err(ca_failure)?;
         lines.push(format!("node {node}: {}, for {} days", file.display(), options.days));
     }
     for name in &options.client {
         let dir = PathBuf::from(name);
-        authority.issue_client(name, &dir, options.days).map_err(ca_failure)?;
+        authority.issue_client_certificate(name, &dir, options.days).map_err(ca_failure)?;
         lines.push(format!("client {name}: --certificates {name}, for {} days", options.days));
     }
     let nodes: Vec<u64> =

@@ -76,10 +76,12 @@ pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> 
         let file = dir.join(format!("node-{node}")).join("node.toml");
         write(&file, &fill_storage_paths(&render_config(&cluster, node, host), &options.data_dir, archive))?;
         let config = Config::read(&file).map_err(Failure::usage)?;
-        authority.issue_node(&config, fen_net::CERTIFICATE_DAYS).map_err(ca_failure)?;
+        authority.issue_node_certificate(&config, fen_net::CERTIFICATE_DAYS).map_err(ca_failure)?;
     }
     let operator = dir.join("operator");
-    authority.issue_client("operator", &operator, fen_net::CERTIFICATE_DAYS).map_err(ca_failure)?;
+    authority
+        .issue_client_certificate("operator", &operator, fen_net::CERTIFICATE_DAYS)
+        .map_err(ca_failure)?;
     print_stdout(&if json {
         format!("{}\n", json!({"cluster": cluster, "nodes": options.hosts.len(), "folder": dir}))
     } else {

@@ -14,7 +14,7 @@ use fen_customers::backup::{BackupDirs, KEY_RETENTION_DAYS, Keys, back_up, resto
 use fen_customers::{
     CustomerDetails, CustomerFile, CustomerImport, CustomerMatches, CustomerStore, DetailField, ImportedRow,
 };
-use fen_paper::SentStatements;
+use fen_paper::SentStatementDirectory;
 use fen_tabular::TextEncoding;
 use fen_workflows::customer::{self, UnsettledObligation};
 use serde_json::json;
@@ -288,10 +288,10 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
     report_lagging_nodes(&file.erase(number)?);
     let failure =
         |path: &Path, error: std::io::Error| Failure::unreachable(format!("{}: {error}", path.display()));
-    for outbox in SentStatements::registered_directories(bank.directory())
+    for outbox in SentStatementDirectory::registered_directories(bank.directory())
         .map_err(|error| failure(bank.directory(), error))?
     {
-        outbox.remove_erased(file.as_ref()).map_err(|error| failure(&outbox.0, error))?;
+        outbox.empty_erased_customer_files(file.as_ref()).map_err(|error| failure(&outbox.0, error))?;
     }
     print_stdout(&if json {
         json!({"customer": number.to_string(), "status": "erased"}).to_string() + "\n"

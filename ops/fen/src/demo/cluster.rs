@@ -64,17 +64,17 @@ struct LoanPortfolioSummary {
 pub(super) fn start_nodes(directory: &Path, serves_console: bool) -> Result<LocalCluster, Failure> {
     let to_failure =
         |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
-    let port = LocalClusterLayout::free_port(3).map_err(|error| to_failure(&error))?;
+    let port = LocalClusterLayout::reserve_base_port(3).map_err(|error| to_failure(&error))?;
     let files = LocalClusterLayout { nodes: 3, port, is_plaintext: false, hosts: NodeIpAssignment::Loopback }
         .ensure_config_files(directory)
         .map_err(|error| to_failure(&error))?;
     if serves_console {
-        let port = LocalClusterLayout::free_port(3).map_err(|error| to_failure(&error))?;
+        let port = LocalClusterLayout::reserve_base_port(3).map_err(|error| to_failure(&error))?;
         enable_browser_consoles(&files, port).map_err(|error| to_failure(&error))?;
     }
     let program = std::env::current_exe().map_err(|error| to_failure(&error))?;
     // Node logs are for operators and would interleave with the tour's output.
-    LocalCluster::start_quietly(&program, &files).map_err(|error| to_failure(&error))
+    LocalCluster::start_with_log_files(&program, &files).map_err(|error| to_failure(&error))
 }
 
 /// Bootstraps the demo cluster in a directory, runs the scenario and stops the nodes.

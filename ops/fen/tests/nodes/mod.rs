@@ -46,7 +46,7 @@ impl Nodes {
 
     /// Writes the configuration for a node of the given cluster.
     pub(crate) fn write_config(&mut self, node: u64, cluster: &str) {
-        let port = LocalClusterLayout::free_port(1).unwrap();
+        let port = LocalClusterLayout::reserve_base_port(1).unwrap();
         let client = format!("127.0.0.1:{port}");
         let text = format!(
             "cluster = \"{cluster}\"\nnode = {node}\ndata = \"node-{node}\"\npeer_address = \"127.0.0.1:{}\"\n\

@@ -65,7 +65,7 @@ impl<'a> ApiCaller<'a> {
     }
 
     /// Returns the value that proves that a form comes from one of this user's pages.
-    pub(super) fn form_key(&self) -> String {
+    pub(super) fn csrf_token(&self) -> String {
         ids::sha256_hex(format!("form\0{}", self.token).as_bytes())
     }
 }

@@ -5,10 +5,10 @@ mod forms;
 mod views;
 
 use super::auth::ApiCaller;
-use super::payments::work_list;
+use super::payments::parse_work_list;
 use super::{
-    FormFields, InterbankApi, authorization_header, build_response, decode_segment, form_fields, no_route,
-    read_body,
+    FormFields, InterbankApi, authorization_header, build_response, decode_path_segment, parse_form_fields,
+    read_body, route_not_found_error,
 };
 use crate::config::ApiRole;
 use crate::engine::{OperationRequest, PaymentEngine};
@@ -79,15 +79,15 @@ async fn route_page_request(
     let segments: Vec<&str> = parts.uri.path().split('/').skip(1).collect();
     if parts.method == "POST" {
         caller.require_role(ApiRole::Payments)?;
-        let fields = form_fields(&String::from_utf8_lossy(&read_body(body, FORM_BYTES_MAX).await?))?;
-        if fields.get("key") != Some(&caller.form_key()) {
+        let fields = parse_form_fields(&String::from_utf8_lossy(&read_body(body, FORM_BYTES_MAX).await?))?;
+        if fields.get("key") != Some(&caller.csrf_token()) {
             return Err(InterbankError::Forbidden(
                 "The form is not from this site. Reload the page.".to_owned(),
             ));
         }
         return submit(engine, &caller, &segments, fields).await;
     }
-    let query = form_fields(parts.uri.query().unwrap_or_default())?;
+    let query = parse_form_fields(parts.uri.query().unwrap_or_default())?;
     Ok(match segments[..] {
         [""] => render_page(200, "Interbank payments", &views::render_overview(engine)?),
         ["find"] => {
@@ -95,7 +95,11 @@ async fn route_page_request(
         }
         ["lists", name] => {
             let after = query.get("after").and_then(|id| PaymentId::parse(id));
-            render_page(200, "Payments", &views::render_payment_list(engine, work_list(name)?, name, after)?)
+            render_page(
+                200,
+                "Payments",
+                &views::render_payment_list(engine, parse_work_list(name)?, name, after)?,
+            )
         }
         ["new"] => {
             caller.require_role(ApiRole::Payments)?;
@@ -104,12 +108,12 @@ async fn route_page_request(
             render_page(200, "New payment", &forms::render_order_form(engine, &caller, &fields))
         }
         ["payments", id] => {
-            let payment = engine.lookup_payment(&decode_segment(id)?)?;
+            let payment = engine.lookup_payment(&decode_path_segment(id)?)?;
             let content = html! { (views::render_payment_details(engine, &payment)) (forms::render_operation_forms(&caller, &payment)) };
             render_page(200, &views::payment_title(&payment), &content)
         }
         ["messages", hash] => build_response(200, "text/plain; charset=utf-8", engine.load_message(hash)?),
-        _ => return Err(no_route()),
+        _ => return Err(route_not_found_error()),
     })
 }
 
@@ -120,7 +124,7 @@ async fn submit(
     mut fields: FormFields,
 ) -> Result<Response, InterbankError> {
     match segments {
-        ["new"] => Ok(match engine.submit_order(forms::read_order(&fields), caller.name()).await {
+        ["new"] => Ok(match engine.submit_order(forms::parse_order_form(&fields), caller.name()).await {
             Ok(payment) => redirect_to_payment(payment.id),
             Err(error) => {
                 let content =
@@ -139,6 +143,6 @@ async fn submit(
                     .id,
             ))
         }
-        _ => Err(no_route()),
+        _ => Err(route_not_found_error()),
     }
 }

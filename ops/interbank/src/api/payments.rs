@@ -1,6 +1,8 @@
 //! The API's routes for payments, messages and reconciliations.
 
-use super::{build_response, decode_segment, error_json, form_fields, json_response, no_route};
+use super::{
+    build_response, decode_path_segment, error_json, json_response, parse_form_fields, route_not_found_error,
+};
 use crate::engine::{OperationRequest, OrderRequest, PaymentEngine, run_concurrently};
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
@@ -13,15 +15,15 @@ use axum::response::Response;
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-const ITEMS_DEFAULT: usize = 100;
-const ITEMS_MAX: usize = 10_000;
+const PAGE_LIMIT_DEFAULT: usize = 100;
+const REQUEST_ITEMS_MAX: usize = 10_000;
 
 fn parse<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<T, InterbankError> {
     serde_json::from_slice(body).map_err(|error| InterbankError::invalid("body", error))
 }
 
 /// Returns the list with a name, or `None` for all payments.
-pub(super) fn work_list(name: &str) -> Result<Option<WorkList>, InterbankError> {
+pub(super) fn parse_work_list(name: &str) -> Result<Option<WorkList>, InterbankError> {
     match WorkList::ALL.into_iter().find(|(_, other, _)| *other == name) {
         Some((list, ..)) => Ok(Some(list)),
         None if name == "all" => Ok(None),
@@ -40,14 +42,14 @@ pub(super) async fn handle_payments_request(
     body: Bytes,
     user: &str,
 ) -> Result<Response, InterbankError> {
-    let mut query = form_fields(parts.uri.query().unwrap_or_default())?;
-    let limit = query.get("limit").map_or(Some(ITEMS_DEFAULT), |text| text.parse().ok());
-    let limit = limit.filter(|limit| *limit <= ITEMS_MAX);
+    let mut query = parse_form_fields(parts.uri.query().unwrap_or_default())?;
+    let limit = query.get("limit").map_or(Some(PAGE_LIMIT_DEFAULT), |text| text.parse().ok());
+    let limit = limit.filter(|limit| *limit <= REQUEST_ITEMS_MAX);
     let limit = limit.ok_or_else(|| InterbankError::invalid("limit", "expected a number up to 10,000"))?;
     let value = match (parts.method.as_str(), segments) {
         ("POST", ["payments"]) if body.trim_ascii_start().starts_with(b"[") => {
             let orders: Vec<OrderRequest> = parse(&body)?;
-            if orders.len() > ITEMS_MAX {
+            if orders.len() > REQUEST_ITEMS_MAX {
                 return Err(InterbankError::invalid("body", "a request has at most 10,000 orders"));
             }
             submit_orders(engine, orders, user).await.into()
@@ -56,7 +58,12 @@ pub(super) async fn handle_payments_request(
         ("POST", ["payments", id, operation]) => {
             let request = if body.is_empty() { OperationRequest::default() } else { parse(&body)? };
             engine
-                .perform_operation(engine.lookup_payment(&decode_segment(id)?)?.id, operation, &request, user)
+                .perform_operation(
+                    engine.lookup_payment(&decode_path_segment(id)?)?.id,
+                    operation,
+                    &request,
+                    user,
+                )
                 .await?
                 .to_json()
         }
@@ -65,11 +72,11 @@ pub(super) async fn handle_payments_request(
                 (engine.rules.profile.calendar.local_date(timestamp_from_ms(now_ms())), body.clone());
             let task = tokio::task::spawn_blocking(move || payment_file::read(&content, today));
             let file = task.await.map_err(|error| InterbankError::unavailable("file", error))??;
-            engine.register_file(&file.id, &body).await?;
+            engine.register_payment_file(&file.id, &body).await?;
             json!({"file": file.id, "payments": submit_orders(engine, file.orders, user).await})
         }
         ("GET", ["payments"]) => {
-            let list = work_list(query.get("list").map_or("open", String::as_str))?;
+            let list = parse_work_list(query.get("list").map_or("open", String::as_str))?;
             let after = query.remove("after").map(PaymentId::try_from).transpose();
             let payments = engine.list_payments(
                 list,
@@ -79,7 +86,7 @@ pub(super) async fn handle_payments_request(
             json!({"payments": payments.iter().map(PaymentRecord::to_json).collect::<Vec<_>>()})
         }
         ("GET", ["payments", id]) => {
-            let payment = engine.lookup_payment(&decode_segment(id)?)?;
+            let payment = engine.lookup_payment(&decode_path_segment(id)?)?;
             let mut value = payment.to_json();
             value["failure"] = engine.step_failure_reason(payment.id).into();
             value
@@ -93,7 +100,7 @@ pub(super) async fn handle_payments_request(
         ("GET", ["reconciliations"]) => {
             json!({"reconciliations": engine.newest_records(StoreTable::Reconciliations, limit)?})
         }
-        _ => return Err(no_route()),
+        _ => return Err(route_not_found_error()),
     };
     Ok(json_response(200, &value))
 }

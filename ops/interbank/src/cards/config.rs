@@ -35,7 +35,7 @@ struct CategoryRule {
 struct Categories(RangeInclusive<u16>);
 
 /// Parses a merchant category code of ISO 18245.
-pub(super) fn parse_category(text: &str) -> Option<u16> {
+pub(super) fn parse_merchant_category(text: &str) -> Option<u16> {
     text.parse().ok().filter(|_| text.len() == 4 && text.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
@@ -50,7 +50,7 @@ impl TryFrom<String> for Categories {
 
     fn try_from(text: String) -> Result<Self, CategoriesError> {
         let (first, last) = text.split_once('-').unwrap_or((&text, &text));
-        match (parse_category(first), parse_category(last)) {
+        match (parse_merchant_category(first), parse_merchant_category(last)) {
             (Some(first), Some(last)) if first <= last => Ok(Self(first..=last)),
             _ => Err(CategoriesError { text }),
         }

@@ -13,7 +13,7 @@
 use super::api::ApiError;
 use super::config::CardsConfig;
 use super::message::{CardMessage, CardMessageKind};
-use super::registry::{ATTEMPTS_MAX, BankAccounts, CardState, contention_error};
+use super::registry::{BankCardAccounts, CONFLICT_ATTEMPTS_MAX, CardState, contention_error};
 use super::token::check_identifier;
 use super::transaction::{CardStep, CardTransaction, Decline, StepPlan};
 use crate::record_log::{
@@ -24,7 +24,7 @@ use fen_book::{Amount, CreateTransferStatus as Status, TimeoutSeconds, Transfer,
 const STEP_RECORD_CODE: u16 = 9_701;
 const PURCHASE_CODE: u16 = 9_702;
 const REFUND_CODE: u16 = 9_703;
-const FINAL_BIT: u8 = 128;
+const FINAL_MESSAGE_BIT: u8 = 128;
 const NO_CATEGORY: u16 = u16::MAX;
 
 fn swap_debit_and_credit(transfer: &Transfer) -> Transfer {
@@ -38,13 +38,13 @@ fn swap_debit_and_credit(transfer: &Transfer) -> Transfer {
 fn encode(card: &CardState, step: &CardStep) -> Transfer {
     let message = step.message;
     let [high, low] = message.category.unwrap_or(NO_CATEGORY).to_be_bytes();
-    let kind = message.kind as u8 | if message.is_final { FINAL_BIT } else { 0 };
+    let kind = message.kind as u8 | if message.is_final { FINAL_MESSAGE_BIT } else { 0 };
     let record = Transfer {
         amount: Amount::new(step.suspense),
         user_data_128: u128::from(message.key) << 64 | message.amount,
         user_data_64: split_high_low(step.reserved).1,
         user_data_32: u32::from_be_bytes([step.decline.map_or(0, |decline| decline as u8), kind, high, low]),
-        ..card.empty_record(STEP_RECORD_CODE)
+        ..card.zero_amount_transfer(STEP_RECORD_CODE)
     };
     if message.kind == CardMessageKind::Refund { swap_debit_and_credit(&record) } else { record }
 }
@@ -54,10 +54,10 @@ fn decode(record: &Transfer) -> Option<CardStep> {
     let (key, amount) = split_high_low(record.user_data_128);
     let message = CardMessage {
         key,
-        kind: CardMessageKind::ALL.into_iter().find(|known| *known as u8 == kind & !FINAL_BIT)?,
+        kind: CardMessageKind::ALL.into_iter().find(|known| *known as u8 == kind & !FINAL_MESSAGE_BIT)?,
         amount: amount.into(),
         category: Some(u16::from_be_bytes([high, low])).filter(|category| *category != NO_CATEGORY),
-        is_final: kind & FINAL_BIT != 0,
+        is_final: kind & FINAL_MESSAGE_BIT != 0,
     };
     let decline = match decline {
         0 => None,
@@ -101,7 +101,7 @@ impl<'a> TransactionHistory<'a> {
     }
 
     fn read_new_records(&mut self) -> Result<(), ApiError> {
-        for record in self.log.read_local(self.ledger)? {
+        for record in self.log.read_from_single_shard(self.ledger)? {
             let unreadable =
                 || ApiError::Unavailable(format!("this release cannot read the card record {}", record.id));
             self.push(decode(&record).ok_or_else(unreadable)?);
@@ -112,13 +112,13 @@ impl<'a> TransactionHistory<'a> {
     fn push(&mut self, step: CardStep) {
         let state = self.current_state();
         if step.reserved != state.reserved {
-            self.reservation = self.next_id(&step, b"reserve");
+            self.reservation = self.next_transfer_id(&step, b"reserve");
         }
         self.entries.push((step, state.after_step(&step)));
     }
 
     /// Returns the id of a transfer of the next step. A rejection consumes the id, so each plan has ids of its own.
-    fn next_id(&self, step: &CardStep, purpose: &[u8]) -> TransferId {
+    fn next_transfer_id(&self, step: &CardStep, purpose: &[u8]) -> TransferId {
         let numbers = [
             self.reference,
             self.entries.len() as u128,
@@ -134,14 +134,14 @@ impl<'a> TransactionHistory<'a> {
         let (step, reserved) = (&plan.step, self.current_state().reserved);
         let is_refund = step.message.kind == CardMessageKind::Refund;
         let transfer = |purpose: &[u8], amount: u128, flags: TransferFlags| Transfer {
-            id: self.next_id(step, purpose),
+            id: self.next_transfer_id(step, purpose),
             debit_account_id: self.card.account,
-            credit_account_id: BankAccounts::for_currency(self.card.currency).settlement,
+            credit_account_id: BankCardAccounts::for_currency(self.card.currency).settlement,
             amount: Amount::new(amount),
             user_data_128: self.reference,
             user_data_32: step.message.category.or(self.current_state().category).unwrap_or_default().into(),
             flags,
-            ..self.card.empty_record(if is_refund { REFUND_CODE } else { PURCHASE_CODE })
+            ..self.card.zero_amount_transfer(if is_refund { REFUND_CODE } else { PURCHASE_CODE })
         };
         let mut transfers = Vec::new();
         if step.reserved != reserved && reserved > 0 {
@@ -175,7 +175,7 @@ impl<'a> TransactionHistory<'a> {
     }
 
     /// Tries to add a step for a message. Returns `false` if another step was added instead.
-    fn try_execute(&mut self, message: CardMessage, config: &CardsConfig) -> Result<bool, ApiError> {
+    fn try_append_step(&mut self, message: CardMessage, config: &CardsConfig) -> Result<bool, ApiError> {
         let state = self.current_state();
         let terms = config.terms_for_category(self.card.programme, message.category.or(state.category));
         for plan in state.candidate_plans(message, terms, self.card.is_blocked) {
@@ -199,11 +199,11 @@ impl<'a> TransactionHistory<'a> {
                     )?;
                     return Ok(false);
                 }
-                if !message.kind.is_request() {
+                if !message.kind.is_declinable() {
                     continue;
                 }
                 appended = self.append(
-                    state.record_only(message, Some(Decline::from_transfer_status(status))).step,
+                    state.record_only_plan(message, Some(Decline::from_transfer_status(status))).step,
                     &[],
                 )?;
             }
@@ -219,13 +219,13 @@ impl<'a> TransactionHistory<'a> {
         config: &CardsConfig,
     ) -> Result<(StepAndState, bool), ApiError> {
         let mut is_new = false;
-        for _ in 0..ATTEMPTS_MAX {
+        for _ in 0..CONFLICT_ATTEMPTS_MAX {
             match self.entries.iter().find(|(step, _)| step.message.key == message.key) {
                 Some(entry) if entry.0.message == message => return Ok((*entry, !is_new)),
                 Some(_) => {
                     return Err(ApiError::Conflict("the id belongs to a different message".to_owned()));
                 }
-                None => is_new = self.try_execute(message, config)?,
+                None => is_new = self.try_append_step(message, config)?,
             }
         }
         Err(contention_error())

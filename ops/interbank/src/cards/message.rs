@@ -1,7 +1,7 @@
 //! The messages of a card processor, and their validation.
 
 use super::api::ApiError;
-use super::config::parse_category;
+use super::config::parse_merchant_category;
 use super::token::{CardToken, check_identifier};
 use crate::record_log::{hash_fields, split_high_low};
 use fen_terms::Currency;
@@ -37,7 +37,7 @@ impl CardMessageKind {
     ];
 
     /// Returns whether the bank may decline the message. The other types report what has already happened.
-    pub(super) fn is_request(self) -> bool {
+    pub(super) fn is_declinable(self) -> bool {
         matches!(self, Self::Authorise | Self::Increment)
     }
 }
@@ -128,7 +128,9 @@ impl MessageRequest {
                 })?,
         };
         let category = match &self.mcc {
-            Some(text) => Some(parse_category(text).ok_or_else(|| invalid("mcc must be four digits"))?),
+            Some(text) => {
+                Some(parse_merchant_category(text).ok_or_else(|| invalid("mcc must be four digits"))?)
+            }
             None if matches!(
                 kind,
                 CardMessageKind::Reverse | CardMessageKind::Expire | CardMessageKind::Refund

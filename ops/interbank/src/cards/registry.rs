@@ -23,18 +23,18 @@ const SUSPENSE_ACCOUNT_CODE: u16 = 9_701;
 /// The number of cached registrations at which the cache starts again.
 const CACHED_CARDS_MAX: usize = 1_000_000;
 /// The number of conflicts with other writers after which a request fails.
-pub(super) const ATTEMPTS_MAX: usize = 64;
+pub(super) const CONFLICT_ATTEMPTS_MAX: usize = 64;
 
 /// The bank's two card accounts in one currency. Every shard holds a part of each.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct BankAccounts {
+pub(super) struct BankCardAccounts {
     /// The amount owed to the processor.
     pub(super) settlement: AccountId,
     /// Captures that no cardholder paid, and refunds that no cardholder received.
     pub(super) suspense: AccountId,
 }
 
-impl BankAccounts {
+impl BankCardAccounts {
     pub(super) fn for_currency(currency: Currency) -> Self {
         // The last byte matches no control, clearing or general ledger account.
         let id = |purpose: u128| {
@@ -85,7 +85,7 @@ pub(super) fn contention_error() -> ApiError {
     ApiError::Unavailable("too many concurrent requests for this card; retry".to_owned())
 }
 
-fn unknown_card() -> ApiError {
+fn unknown_card_error() -> ApiError {
     ApiError::NotFound("the card is not registered".to_owned())
 }
 
@@ -108,8 +108,8 @@ impl CardState {
     }
 
     /// Returns a transfer of nothing from the suspense account to the settlement account.
-    pub(super) fn empty_record(&self, code: u16) -> Transfer {
-        let accounts = BankAccounts::for_currency(self.currency);
+    pub(super) fn zero_amount_transfer(&self, code: u16) -> Transfer {
+        let accounts = BankCardAccounts::for_currency(self.currency);
         Transfer {
             debit_account_id: accounts.suspense,
             credit_account_id: accounts.settlement,
@@ -140,7 +140,7 @@ impl CardRegistry {
         if let Some(card) = lock_ignoring_poison(&self.registrations).get(&token.0) {
             return Ok(Some(*card));
         }
-        let records = Self::registration_log(token).read_local(&*self.ledger)?;
+        let records = Self::registration_log(token).read_from_single_shard(&*self.ledger)?;
         let card = records.first().and_then(|record| CardState::from_registration(token, record));
         let mut registrations = lock_ignoring_poison(&self.registrations);
         if registrations.len() == CACHED_CARDS_MAX {
@@ -152,9 +152,10 @@ impl CardRegistry {
 
     /// Returns a card, and the end of its status log.
     fn read(&self, token: CardToken) -> Result<(CardState, RecordLog), ApiError> {
-        let card = self.find_registration(token)?.ok_or_else(unknown_card)?;
+        let card = self.find_registration(token)?.ok_or_else(unknown_card_error)?;
         let mut log = card.status_log();
-        let is_blocked = log.read_local(&*self.ledger)?.last().is_some_and(|record| record.user_data_32 != 0);
+        let is_blocked =
+            log.read_from_single_shard(&*self.ledger)?.last().is_some_and(|record| record.user_data_32 != 0);
         Ok((CardState { is_blocked, ..card }, log))
     }
 
@@ -182,12 +183,12 @@ impl CardRegistry {
                         .to_owned(),
                 )
             })?;
-        BankAccounts::open(ledger, currency)?;
+        BankCardAccounts::open(ledger, currency)?;
         let record = Transfer {
             user_data_128: account.get(),
             user_data_64: programme.0,
             ..CardState { token, account, currency, programme, is_blocked: false }
-                .empty_record(CARD_RECORD_CODE)
+                .zero_amount_transfer(CARD_RECORD_CODE)
         };
         // If the token is registered, this conflicts and changes nothing.
         Self::registration_log(token).append(ledger, &record, &[])?;
@@ -198,9 +199,10 @@ impl CardRegistry {
     }
 
     pub(super) fn set_blocked(&self, token: CardToken, is_blocked: bool) -> Result<CardState, ApiError> {
-        for _ in 0..ATTEMPTS_MAX {
+        for _ in 0..CONFLICT_ATTEMPTS_MAX {
             let (card, mut log) = self.read(token)?;
-            let record = Transfer { user_data_32: is_blocked.into(), ..card.empty_record(CARD_RECORD_CODE) };
+            let record =
+                Transfer { user_data_32: is_blocked.into(), ..card.zero_amount_transfer(CARD_RECORD_CODE) };
             if card.is_blocked == is_blocked
                 || matches!(log.append(&*self.ledger, &record, &[])?, AppendOutcome::Done(_))
             {

@@ -1,6 +1,6 @@
 //! An in-memory ledger with cardholders, and a connection to it that injects faults.
 
-use super::registry::BankAccounts;
+use super::registry::BankCardAccounts;
 use super::{ApiRequest, CardService};
 use crate::record_log::RecordLedger;
 use fen_book::{
@@ -188,7 +188,7 @@ impl TestBank {
     /// Returns, in whole euros: the holder's balance and reservations, the amount owed to the processor, and the debit
     /// balance of the suspense account.
     pub(super) fn balances_in_euros(&self) -> [i64; 4] {
-        let accounts = BankAccounts::for_currency(Currency::from_code("EUR").unwrap());
+        let accounts = BankCardAccounts::for_currency(Currency::from_code("EUR").unwrap());
         let found = self
             .ledger
             .lookup_accounts(&[AccountId::new(CARDHOLDER_ACCOUNT), accounts.settlement, accounts.suspense])

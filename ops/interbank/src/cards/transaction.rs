@@ -128,7 +128,7 @@ impl CardTransaction {
     }
 
     /// Returns the plan that records a message and moves nothing.
-    pub(super) fn record_only(&self, message: CardMessage, decline: Option<Decline>) -> StepPlan {
+    pub(super) fn record_only_plan(&self, message: CardMessage, decline: Option<Decline>) -> StepPlan {
         StepPlan {
             step: CardStep { message, decline, reserved: self.reserved, suspense: 0 },
             posted: 0,
@@ -145,7 +145,7 @@ impl CardTransaction {
         is_blocked: bool,
     ) -> Vec<StepPlan> {
         let amount = message.amount;
-        let unchanged = self.record_only(message, None);
+        let unchanged = self.record_only_plan(message, None);
         let next = self.after_step(&unchanged.step);
         let plan = |reserved, posted, direct, suspense| StepPlan {
             step: CardStep { reserved, suspense, ..unchanged.step },
@@ -166,7 +166,7 @@ impl CardTransaction {
                     (next.approved.saturating_sub(next.reversed) > limit, Decline::ExceedsLimit),
                 ];
                 vec![match checks.into_iter().find(|(fails, _)| *fails) {
-                    Some((_, decline)) => self.record_only(message, Some(decline)),
+                    Some((_, decline)) => self.record_only_plan(message, Some(decline)),
                     None => plan(next.capturable_amount(), 0, 0, 0),
                 }]
             }

@@ -25,7 +25,11 @@ pub(super) const fn posting_description(posting: PaymentPosting) -> &'static str
 }
 
 /// Records the result of a posting.
-pub(super) fn note_posting(payment: &mut PaymentRecord, posting: PaymentPosting, result: PostingResult) {
+pub(super) fn record_posting_result(
+    payment: &mut PaymentRecord,
+    posting: PaymentPosting,
+    result: PostingResult,
+) {
     let action = posting_description(posting);
     match result {
         (PaymentEvent::Refused, Some(reason)) => {
@@ -66,7 +70,7 @@ pub(super) fn build_status_report(
 }
 
 /// Builds the camt.029 that rejects a recall.
-pub(super) fn recall_rejection(
+pub(super) fn build_recall_rejection(
     recall_id: &str,
     original: iso::OriginalReference,
     code: &str,
@@ -92,7 +96,7 @@ impl PaymentEngine {
     }
 
     /// Returns an outgoing payment as the transaction of a pacs.008.
-    pub(super) fn credit_transfer(&self, payment: &PaymentRecord) -> iso::Transfer {
+    pub(super) fn build_credit_transfer(&self, payment: &PaymentRecord) -> iso::Transfer {
         let (terms, references) = (&payment.terms, &payment.references);
         iso::Transfer {
             instruction_id: None,
@@ -123,7 +127,7 @@ impl PaymentEngine {
             uetr: references.uetr.clone(),
             amount: Some(payment.currency_amount()),
             settlement_date: payment.settlement_date(),
-            debtor_agent: if profile.is_agent(bank) {
+            debtor_agent: if profile.is_valid_bank_id(bank) {
                 profile.agent_from_id(bank)
             } else {
                 iso::Agent::Unknown
@@ -132,12 +136,12 @@ impl PaymentEngine {
     }
 
     /// Stages the pacs.008 or pacs.004 of an outgoing payment.
-    pub(super) fn send_payment(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
+    pub(super) fn stage_payment_message(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
         let payment = &mut edit.payment;
         let date = self.rules.profile.settlement_date(timestamp_from_ms(payment.sent_ms));
         payment.references.settlement_date = Some(date.to_string());
         let body = match payment.follow_up.original {
-            None => IsoMessageBody::Transfers(vec![self.credit_transfer(payment)]),
+            None => IsoMessageBody::Transfers(vec![self.build_credit_transfer(payment)]),
             Some(original) => IsoMessageBody::Returns(vec![iso::PaymentReturn {
                 id: payment.references.transaction_id.clone(),
                 original: self.original_reference(&self.require_payment(original)?),
@@ -149,7 +153,7 @@ impl PaymentEngine {
         let name = body.kind().name();
         let hash =
             self.stage_outgoing_message(&mut edit.staged, payment.references.message_id.clone(), body)?;
-        payment.note_message(format!("Sent to the clearing house ({name})"), &hash);
+        payment.add_message_to_history(format!("Sent to the clearing house ({name})"), &hash);
         Ok(())
     }
 
@@ -157,7 +161,7 @@ impl PaymentEngine {
     pub(super) fn send(&self, edit: &mut PaymentEdit<'_>, text: &str, body: IsoMessageBody) {
         let name = body.kind().name();
         match self.stage_outgoing_message(&mut edit.staged, fresh_message_id(), body) {
-            Ok(hash) => edit.payment.note_message(format!("{text} ({name})"), &hash),
+            Ok(hash) => edit.payment.add_message_to_history(format!("{text} ({name})"), &hash),
             Err(error) => {
                 tracing::error!(payment = %edit.payment.id, %error, "cannot write a {name}");
                 edit.payment.add_history_line(format!("Cannot write a {name}: {error}"));
@@ -166,7 +170,7 @@ impl PaymentEngine {
     }
 
     /// Sends a message that belongs to no stored payment.
-    pub(super) async fn send_alone(&self, body: IsoMessageBody) -> Result<(), InterbankError> {
+    pub(super) async fn send_standalone_message(&self, body: IsoMessageBody) -> Result<(), InterbankError> {
         let mut staged = StagedChanges::default();
         if let Err(error) = self.stage_outgoing_message(&mut staged, fresh_message_id(), body) {
             tracing::error!(%error, "cannot write a response");
@@ -180,8 +184,11 @@ impl PaymentEngine {
         let original = self.original_reference(payment);
         // A repeated request gets the first response, even if the clearing house has rejected the payment since.
         if payment.state.phase == PaymentPhase::Declined {
-            let code =
-                payment.reason.as_ref().map_or(reason::NOT_SPECIFIED, |reason| &reason.code).to_owned();
+            let code = payment
+                .reason
+                .as_ref()
+                .map_or(reason::REASON_NOT_SPECIFIED, |reason| &reason.code)
+                .to_owned();
             self.send(
                 edit,
                 &format!("Rejected with {code}"),
@@ -197,7 +204,7 @@ impl PaymentEngine {
         }
     }
 
-    pub(super) fn request_status(&self, edit: &mut PaymentEdit<'_>) {
+    pub(super) fn stage_status_request(&self, edit: &mut PaymentEdit<'_>) {
         edit.payment.asked_ms = now_ms();
         let request =
             iso::StatusRequest { id: fresh_message_id(), original: self.original_reference(&edit.payment) };
@@ -205,9 +212,9 @@ impl PaymentEngine {
     }
 
     /// Stages the camt.056 of an outgoing payment's open recall.
-    pub(super) fn send_recall(&self, edit: &mut PaymentEdit<'_>) {
+    pub(super) fn stage_recall_request(&self, edit: &mut PaymentEdit<'_>) {
         edit.payment.asked_ms = now_ms();
-        let Some(recall) = edit.payment.open_recall() else { return };
+        let Some(recall) = edit.payment.unresolved_recall() else { return };
         let (id, reason) = (recall.id.clone(), iso::Reason::new(recall.reason.clone()));
         let recall = iso::RecallRequest { id, original: self.original_reference(&edit.payment), reason };
         self.send(edit, "Recall sent", IsoMessageBody::Recalls(vec![recall]));

@@ -3,8 +3,8 @@
 //! A message stays in the inbox until all its transactions are applied. Applying one twice changes nothing, so
 //! a failure or a restart simply processes the message again.
 
-use super::{EngineWork, PaymentEngine, compose, run_concurrently};
-use crate::config::bank_key;
+use super::{EngineFuture, PaymentEngine, compose, run_concurrently};
+use crate::config::normalize_bank_id;
 use crate::error::InterbankError;
 use crate::ids::{self, PaymentId};
 use crate::iso::{self, IsoMessageBody, Kind, StatusCode, reason};
@@ -30,22 +30,22 @@ pub(super) struct MessageSource<'a> {
     pub(super) created_ms: i64,
 }
 
-fn transaction_prefix(transaction_id: &str) -> Vec<u8> {
+fn transaction_key_prefix(transaction_id: &str) -> Vec<u8> {
     [transaction_id.as_bytes(), b"\0"].concat()
 }
 
 /// Returns a payment's key in [`StoreTable::TransactionIds`].
 pub(super) fn transaction_key(payment: &PaymentRecord) -> Vec<u8> {
-    [&transaction_prefix(&payment.references.transaction_id)[..], &payment.id.to_bytes()].concat()
+    [&transaction_key_prefix(&payment.references.transaction_id)[..], &payment.id.to_bytes()].concat()
 }
 
 /// Returns the write that lets later messages find an incoming payment by its transaction id.
-pub(super) fn index_transaction(payment: &PaymentRecord) -> StoreWrite {
+pub(super) fn transaction_index_write(payment: &PaymentRecord) -> StoreWrite {
     StoreTable::TransactionIds.put_write(&transaction_key(payment), Vec::new())
 }
 
 /// Returns a key that sorts the newest first.
-pub(super) fn newest_first(at_ms: i64, id: &str) -> Vec<u8> {
+pub(super) fn newest_first_key(at_ms: i64, id: &str) -> Vec<u8> {
     [&i64::MAX.saturating_sub(at_ms).to_be_bytes(), id.as_bytes()].concat()
 }
 
@@ -60,11 +60,11 @@ impl PaymentEngine {
             StoreTable::Inbox.put_write(hash.as_bytes(), Vec::new()),
         ]);
         self.counters.received.fetch_add(1, Ordering::Relaxed);
-        self.spawn_processing(hash, bytes, permit);
+        self.spawn_inbound_processing(hash, bytes, permit);
         commit
     }
 
-    pub(super) fn spawn_processing(
+    pub(super) fn spawn_inbound_processing(
         self: &Arc<Self>,
         hash: String,
         bytes: Bytes,
@@ -94,10 +94,10 @@ impl PaymentEngine {
     ) -> Result<(), InterbankError> {
         let message = match self.rules.profile.read(bytes) {
             Ok(message) => message,
-            Err(error) => return self.reject_unreadable(hash, &error).await,
+            Err(error) => return self.reject_unreadable_message(hash, &error).await,
         };
         let source = MessageSource { id: &message.id, hash, created_ms: message.created.as_millisecond() };
-        let work: Vec<EngineWork<'_>> = match &message.body {
+        let work: Vec<EngineFuture<'_>> = match &message.body {
             IsoMessageBody::Transfers(items) => {
                 items.iter().map(|item| self.handle_incoming_transfer(source, item)).collect()
             }
@@ -126,18 +126,22 @@ impl PaymentEngine {
     }
 
     /// Adds a message to the list of those that were rejected or matched nothing.
-    pub(super) fn list_rejected(&self, hash: &str, code: &str, text: &str) {
+    pub(super) fn record_rejected_message(&self, hash: &str, code: &str, text: &str) {
         let now = now_ms();
         let entry =
             json!({"at": timestamp_from_ms(now).to_string(), "message": hash, "code": code, "text": text});
-        let write =
-            StoreTable::RejectedMessages.put_write(&newest_first(now, hash), entry.to_string().into_bytes());
+        let write = StoreTable::RejectedMessages
+            .put_write(&newest_first_key(now, hash), entry.to_string().into_bytes());
         self.store.commit(vec![write]);
         self.counters.rejected_messages.fetch_add(1, Ordering::Relaxed);
     }
 
-    async fn reject_unreadable(&self, hash: &str, error: &iso::ReadError) -> Result<(), InterbankError> {
-        self.list_rejected(hash, error.code(), &error.to_string());
+    async fn reject_unreadable_message(
+        &self,
+        hash: &str,
+        error: &iso::ReadError,
+    ) -> Result<(), InterbankError> {
+        self.record_rejected_message(hash, error.code(), &error.to_string());
         // Two parties that reject each other's rejections would never stop.
         if matches!(
             error.message_name.as_deref().and_then(Kind::from_message_name),
@@ -145,17 +149,20 @@ impl PaymentEngine {
         ) {
             return Ok(());
         }
-        self.send_alone(self.rules.profile.build_rejection(error, hash)).await
+        self.send_standalone_message(self.rules.profile.build_rejection(error, hash)).await
     }
 
     /// Returns all payments with a transaction id. Different banks may use the same one.
-    pub(super) fn with_transaction_id(&self, id: &str) -> Result<Vec<PaymentRecord>, InterbankError> {
+    pub(super) fn find_payments_by_transaction_id(
+        &self,
+        id: &str,
+    ) -> Result<Vec<PaymentRecord>, InterbankError> {
         let own = PaymentId::parse(id).map(|id| self.load(id)).transpose()?.flatten();
         let mut found: Vec<_> = own.filter(|payment| payment.kind.is_outgoing()).into_iter().collect();
         for key in
-            self.store.scan_keys(StoreTable::TransactionIds, &transaction_prefix(id), b"", usize::MAX)?
+            self.store.scan_keys(StoreTable::TransactionIds, &transaction_key_prefix(id), b"", usize::MAX)?
         {
-            found.extend(PaymentId::from_key(&key).map(|id| self.require_payment(id)).transpose()?);
+            found.extend(PaymentId::from_store_key(&key).map(|id| self.require_payment(id)).transpose()?);
         }
         Ok(found)
     }
@@ -167,10 +174,11 @@ impl PaymentEngine {
         kinds: &[PaymentKind],
     ) -> Result<Option<PaymentRecord>, InterbankError> {
         // Each message of this bank has one transaction, and the same id.
-        let mut found =
-            self.with_transaction_id(original.transaction_id.as_ref().unwrap_or(&original.message_id))?;
+        let mut found = self.find_payments_by_transaction_id(
+            original.transaction_id.as_ref().unwrap_or(&original.message_id),
+        )?;
         let (bank, message) =
-            (bank_key(original.debtor_agent.id()), Kind::from_message_name(&original.message_name));
+            (normalize_bank_id(original.debtor_agent.id()), Kind::from_message_name(&original.message_name));
         found.retain(|payment| {
             let own_message = payment.kind.message_kind();
             kinds.contains(&payment.kind)
@@ -178,7 +186,7 @@ impl PaymentEngine {
                 && (message == Some(own_message) || !matches!(message, Some(Kind::Transfer | Kind::Return)))
                 && (own_message == Kind::Return
                     || bank.is_empty()
-                    || bank == bank_key(&payment.terms.debtor.bank))
+                    || bank == normalize_bank_id(&payment.terms.debtor.bank))
         });
         if found.len() > 1 {
             found.retain(|payment| payment.references.message_id == original.message_id);
@@ -190,7 +198,7 @@ impl PaymentEngine {
         &'a self,
         source: MessageSource<'a>,
         status: &'a iso::Status,
-    ) -> EngineWork<'a> {
+    ) -> EngineFuture<'a> {
         use PaymentKind::{Incoming, IncomingReturn, Outgoing, OutgoingReturn};
         let (original, outcome) = (&status.original, self.rules.profile.settlement_outcome(&status.code));
         let ids =
@@ -206,11 +214,15 @@ impl PaymentEngine {
             let Some(payment) = self
                 .find_referenced_payment(original, &[Outgoing, Incoming, OutgoingReturn, IncomingReturn])?
             else {
-                self.list_rejected(source.hash, "unknown_payment", "the status refers to no known payment");
+                self.record_rejected_message(
+                    source.hash,
+                    "unknown_payment",
+                    "the status refers to no known payment",
+                );
                 return Ok(());
             };
             if original.amount.as_ref().is_some_and(|amount| *amount != payment.currency_amount()) {
-                self.list_rejected(
+                self.record_rejected_message(
                     source.hash,
                     "amount_differs",
                     &format!("payment {} has another amount", payment.id),
@@ -226,7 +238,7 @@ impl PaymentEngine {
                 || (is_duplicate && payment.kind.is_outgoing());
             let (event, is_known, meaning) = match outcome {
                 Outcome::Settled if is_about_payment => {
-                    (Some(PaymentEvent::Settled), payment.state.has_moved(), "settled")
+                    (Some(PaymentEvent::Settled), payment.state.is_posted_to_settlement(), "settled")
                 }
                 Outcome::Rejected if !is_about_copy => {
                     (Some(PaymentEvent::Rejected), payment.state.is_rejected(), "rejected")
@@ -241,7 +253,7 @@ impl PaymentEngine {
             let code = reason.as_ref().map(|reason| format!(" {}", reason.code)).unwrap_or_default();
             let text =
                 format!("The clearing house reports {}{code}: {meaning} (pacs.002)", status.code.as_str());
-            payment.note_message(text, source.hash);
+            payment.add_message_to_history(text, source.hash);
             if let Some(event) = event {
                 if self.apply_clearing_result(&mut edit, event) {
                     edit.payment.reason =
@@ -251,7 +263,7 @@ impl PaymentEngine {
                     references.settlement_date = date.or(references.settlement_date.take());
                 } else {
                     let text = format!("it contradicts what is known of payment {}", edit.payment.id);
-                    self.list_rejected(source.hash, "contradiction", &text);
+                    self.record_rejected_message(source.hash, "contradiction", &text);
                 }
             }
             self.commit(&mut edit).await
@@ -274,19 +286,19 @@ impl PaymentEngine {
         source: MessageSource<'a>,
         message_id: &'a str,
         reason: Option<&'a iso::Reason>,
-    ) -> EngineWork<'a> {
+    ) -> EngineFuture<'a> {
         Box::pin(async move {
             let code = reason.map_or("no reason", |reason| &reason.code);
             let text = format!("The clearing house rejected message {message_id} with {code}");
-            self.list_rejected(source.hash, "rejected_by_clearing_house", &text);
-            let found = self.with_transaction_id(message_id)?;
+            self.record_rejected_message(source.hash, "rejected_by_clearing_house", &text);
+            let found = self.find_payments_by_transaction_id(message_id)?;
             let Some(payment) = found.iter().find(|payment| payment.kind.is_outgoing()) else {
                 return Ok(());
             };
             let mut edit = self.open(payment.id).await?;
-            edit.payment.note_message(text, source.hash);
+            edit.payment.add_message_to_history(text, source.hash);
             if self.apply(&mut edit, PaymentEvent::Timeout) {
-                self.request_status(&mut edit);
+                self.stage_status_request(&mut edit);
             }
             self.commit(&mut edit).await
         })
@@ -296,13 +308,13 @@ impl PaymentEngine {
         &'a self,
         source: MessageSource<'a>,
         request: &'a iso::StatusRequest,
-    ) -> EngineWork<'a> {
+    ) -> EngineFuture<'a> {
         Box::pin(async move {
             let original = &request.original;
             let Some(payment) = self
                 .find_referenced_payment(original, &[PaymentKind::Incoming, PaymentKind::IncomingReturn])?
             else {
-                self.list_rejected(
+                self.record_rejected_message(
                     source.hash,
                     "unknown_payment",
                     "the status request refers to no known payment",
@@ -310,12 +322,13 @@ impl PaymentEngine {
                 let body = compose::build_status_report(
                     original.clone(),
                     StatusCode::Rejected,
-                    Some(reason::NOT_RECEIVED),
+                    Some(reason::ORIGINAL_NOT_RECEIVED),
                 );
-                return self.send_alone(body).await;
+                return self.send_standalone_message(body).await;
             };
             let mut edit = self.open(payment.id).await?;
-            edit.payment.note_message("The clearing house requests the status (pacs.028)", source.hash);
+            edit.payment
+                .add_message_to_history("The clearing house requests the status (pacs.028)", source.hash);
             self.stage_status_response(&mut edit);
             self.commit(&mut edit).await
         })

@@ -1,8 +1,8 @@
 //! Incoming credit transfers: the decision to accept one, and where its money goes.
 
-use super::inbound::{MessageSource, index_transaction};
-use super::{EngineWork, PaymentEngine, compose};
-use crate::config::bank_key;
+use super::inbound::{MessageSource, transaction_index_write};
+use super::{EngineFuture, PaymentEngine, compose};
+use crate::config::normalize_bank_id;
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::iso::{self, StatusCode, reason};
@@ -12,11 +12,11 @@ use crate::scheme;
 use fen_payments::values;
 
 /// The number of duplicate messages that a payment remembers.
-const DUPLICATES_MAX: usize = 32;
+const REMEMBERED_DUPLICATES_MAX: usize = 32;
 
 /// Returns the loan that a payment quotes: `LOAN` and the loan's id in the reference or the remittance
 /// information, or the id alone as the reference.
-fn quoted_loan(terms: &PaymentTerms) -> Option<u128> {
+fn referenced_loan_id(terms: &PaymentTerms) -> Option<u128> {
     let after_keyword = |text: &String| {
         let text = text.to_ascii_uppercase();
         text.match_indices("LOAN").find_map(|(index, keyword)| {
@@ -34,7 +34,7 @@ impl PaymentEngine {
         &'a self,
         source: MessageSource<'a>,
         transfer: &'a iso::Transfer,
-    ) -> EngineWork<'a> {
+    ) -> EngineFuture<'a> {
         Box::pin(async move {
             let mut payment = self.build_incoming_payment(source, transfer);
             let lock = self.lock_payment(payment.id).await;
@@ -42,19 +42,22 @@ impl PaymentEngine {
                 let mut edit = lock.into_edit(earlier);
                 self.run(&mut edit).await?;
                 if edit.payment.references.message_id == source.id && edit.payment.terms == payment.terms {
-                    edit.payment.note_message("Received again (pacs.008)", source.hash);
+                    edit.payment.add_message_to_history("Received again (pacs.008)", source.hash);
                     self.stage_status_response(&mut edit);
                 } else {
                     let duplicates = &mut edit.payment.follow_up.duplicates;
-                    if edit.payment.references.message_id != source.id && duplicates.len() < DUPLICATES_MAX {
+                    if edit.payment.references.message_id != source.id
+                        && duplicates.len() < REMEMBERED_DUPLICATES_MAX
+                    {
                         duplicates.push(source.id.to_owned());
                     }
-                    self.list_rejected(
+                    self.record_rejected_message(
                         source.hash,
                         "duplicate",
                         &format!("it repeats payment {}", payment.id),
                     );
-                    edit.payment.note_message("Another message has the same transaction id", source.hash);
+                    edit.payment
+                        .add_message_to_history("Another message has the same transaction id", source.hash);
                     let body = compose::build_status_report(
                         self.original_reference(&payment),
                         StatusCode::Rejected,
@@ -64,12 +67,12 @@ impl PaymentEngine {
                 }
                 return self.commit(&mut edit).await;
             }
-            let rejection = match self.check_incoming(transfer) {
+            let rejection = match self.check_incoming_transfer(transfer) {
                 Ok(()) => self.choose_credit_target(&mut payment).await?,
                 Err(reason) => Some(reason),
             };
             let mut edit = lock.into_edit(payment);
-            edit.staged.writes.push(index_transaction(&edit.payment));
+            edit.staged.writes.push(transaction_index_write(&edit.payment));
             if let Some(reason) = rejection {
                 edit.payment.add_history_line(format!("Not acceptable: {}", reason.text));
                 edit.payment.reason = Some(reason);
@@ -81,7 +84,7 @@ impl PaymentEngine {
 
     fn build_incoming_payment(&self, source: MessageSource<'_>, transfer: &iso::Transfer) -> PaymentRecord {
         let (clearing_house, bank) =
-            (bank_key(&self.rules.clearing_house), bank_key(transfer.debtor.agent.id()));
+            (normalize_bank_id(&self.rules.clearing_house), normalize_bank_id(transfer.debtor.agent.id()));
         let id = PaymentId::for_incoming_transfer(clearing_house, bank, &transfer.transaction_id);
         let terms = PaymentTerms {
             amount: transfer.amount.minor,
@@ -101,11 +104,11 @@ impl PaymentEngine {
             uetr: transfer.uetr.clone(),
             settlement_date: transfer.settlement_date.map(|date| date.to_string()),
         };
-        payment.note_message("Received from the clearing house (pacs.008)", source.hash);
+        payment.add_message_to_history("Received from the clearing house (pacs.008)", source.hash);
         payment
     }
 
-    fn check_incoming(&self, transfer: &iso::Transfer) -> Result<(), PaymentReason> {
+    fn check_incoming_transfer(&self, transfer: &iso::Transfer) -> Result<(), PaymentReason> {
         let rules = &self.rules;
         rules.profile.check_transfer(transfer).map_err(|reason| PaymentReason::from(&reason))?;
         if !rules.is_own_bank(transfer.creditor.agent.id()) || rules.is_own_bank(transfer.debtor.agent.id()) {
@@ -115,7 +118,9 @@ impl PaymentEngine {
             ));
         }
         let age_ms = transfer.accepted.and_then(|at| u128::try_from(now_ms() - at.as_millisecond()).ok());
-        if age_ms.zip(rules.profile.clock.answer_within()).is_some_and(|(age, limit)| age > limit.as_millis())
+        if age_ms
+            .zip(rules.profile.clock.incoming_payment_age_max())
+            .is_some_and(|(age, limit)| age > limit.as_millis())
         {
             return Err(PaymentReason::new(
                 reason::CREDITOR_BANK_TIMEOUT,
@@ -134,7 +139,7 @@ impl PaymentEngine {
         let Some(mut account) = self.rules.resolve_account_number(&payment.terms.creditor.account) else {
             return Ok(Some(PaymentReason::new(reason::INCORRECT_ACCOUNT, "there is no such account")));
         };
-        if let Some(loan) = quoted_loan(&payment.terms) {
+        if let Some(loan) = referenced_loan_id(&payment.terms) {
             // A text must not divert a payment from one customer to another.
             let facts = self.ledger.fetch_loan_facts(loan).await?;
             if let Some(facts) =
@@ -153,7 +158,8 @@ impl PaymentEngine {
             return Ok(reason);
         }
         payment.follow_up.awaits_screening = verdict == PaymentEvent::Hold && account != suspense;
-        let unmatched = || PaymentReason::new(reason::NOT_SPECIFIED, "it quotes no loan that can be repaid");
+        let unmatched =
+            || PaymentReason::new(reason::REASON_NOT_SPECIFIED, "it quotes no loan that can be repaid");
         if let Some(reason) = reason.or_else(|| (account == suspense).then(unmatched)) {
             payment.add_history_line(format!("Goes to the suspense account: {}", reason.text));
             (payment.state.target, payment.reason) = (CreditTarget::Suspense, Some(reason));
@@ -180,7 +186,7 @@ mod tests {
         ] {
             let (reference, remittance) = (reference.map(str::to_owned), remittance.map(str::to_owned));
             let terms = PaymentTerms { remittance, reference, ..PaymentTerms::default() };
-            assert_eq!(quoted_loan(&terms), loan, "{terms:?}");
+            assert_eq!(referenced_loan_id(&terms), loan, "{terms:?}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The decisions that staff make on a payment. Repeating one changes nothing.
 
-use super::orders::account_number;
-use super::{EngineWork, PaymentEdit, PaymentEngine};
+use super::orders::normalize_account_number;
+use super::{EngineFuture, PaymentEdit, PaymentEngine};
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::iso::reason;
@@ -47,10 +47,10 @@ impl PaymentEngine {
         operation: &'a str,
         request: &'a OperationRequest,
         user: &'a str,
-    ) -> EngineWork<'a, PaymentRecord> {
+    ) -> EngineFuture<'a, PaymentRecord> {
         Box::pin(async move {
             let mut edit = self.open(id).await?;
-            self.follow_return(&mut edit)?;
+            self.apply_return_outcome(&mut edit)?;
             let payment = &edit.payment;
             let recall = payment.follow_up.recall.as_ref().filter(|_| payment.kind == PaymentKind::Incoming);
             let recall = recall.map(|recall| recall.status);
@@ -137,7 +137,8 @@ impl PaymentEngine {
         let evidence =
             evidence.ok_or_else(|| InterbankError::invalid("evidence", "expected 1 to 1,000 bytes"))?;
         let payment = &mut edit.payment;
-        let is_known = if is_settled { payment.state.has_moved() } else { payment.state.is_rejected() };
+        let is_known =
+            if is_settled { payment.state.is_posted_to_settlement() } else { payment.state.is_rejected() };
         if is_known {
             return Ok(());
         }
@@ -164,7 +165,9 @@ impl PaymentEngine {
         user: &str,
     ) -> Result<(), InterbankError> {
         let (account, loan) = match (&request.account, &request.loan) {
-            (Some(number), None) => (self.rules.resolve_account_number(&account_number(number)), None),
+            (Some(number), None) => {
+                (self.rules.resolve_account_number(&normalize_account_number(number)), None)
+            }
             (None, Some(loan)) => {
                 let loan = values::parse_id(loan).unwrap_or_default();
                 let facts = self.ledger.fetch_loan_facts(loan).await?;

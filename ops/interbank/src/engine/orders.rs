@@ -1,6 +1,6 @@
 //! Orders for outgoing payments.
 
-use super::{EngineWork, PaymentEdit, PaymentEngine};
+use super::{EngineFuture, PaymentEdit, PaymentEngine};
 use crate::error::InterbankError;
 use crate::ids::{self, PaymentId};
 use crate::iso::reason;
@@ -31,7 +31,7 @@ pub(crate) struct OrderRequest {
 }
 
 /// Removes the spaces and lower case with which people write an IBAN.
-pub(super) fn account_number(text: &str) -> String {
+pub(super) fn normalize_account_number(text: &str) -> String {
     let compact = text.split_whitespace().collect::<String>().to_ascii_uppercase();
     if values::iban_account(&compact).is_ok() { compact } else { text.trim().to_owned() }
 }
@@ -42,7 +42,7 @@ impl PaymentEngine {
         &'a self,
         order: OrderRequest,
         user: &'a str,
-    ) -> EngineWork<'a, PaymentRecord> {
+    ) -> EngineFuture<'a, PaymentRecord> {
         Box::pin(async move {
             let payment = self.validate(order, user).await?;
             let lock = self.lock_payment(payment.id).await;
@@ -64,7 +64,7 @@ impl PaymentEngine {
     }
 
     /// Stores a payment file, unless another file has used its id.
-    pub(crate) async fn register_file(&self, id: &str, content: &[u8]) -> Result<(), InterbankError> {
+    pub(crate) async fn register_payment_file(&self, id: &str, content: &[u8]) -> Result<(), InterbankError> {
         let (key, hash) = (format!("file {id}"), ids::sha256_hex(content));
         let _lock = self.lock_payment(PaymentId::for_order(&key)).await;
         if self.store.get(StoreTable::Settings, key.as_bytes())?.is_some_and(|known| known != hash.as_bytes())
@@ -87,7 +87,7 @@ impl PaymentEngine {
         let Some(limit) = self.rules.position_limit else { return Ok(()) };
         if !self.position.try_admit(&self.ledger, edit.payment.id, edit.payment.terms.amount, limit).await? {
             let text = "the settlement position would exceed its limit";
-            edit.payment.reason = Some(PaymentReason::new(reason::SETTLEMENT_LIMIT, text));
+            edit.payment.reason = Some(PaymentReason::new(reason::SETTLEMENT_LIMIT_EXCEEDED, text));
             edit.payment.add_history_line(format!("Rejected: {text}"));
             self.apply(edit, PaymentEvent::Refused);
         }
@@ -98,7 +98,7 @@ impl PaymentEngine {
         let (rules, invalid) =
             (&self.rules, |field: &str, cause: &str| InterbankError::invalid(field, cause));
         for party in [&mut order.debtor, &mut order.creditor] {
-            party.account = account_number(&party.account);
+            party.account = normalize_account_number(&party.account);
         }
         let account = rules
             .resolve_account_number(&order.debtor.account)
@@ -146,7 +146,7 @@ impl PaymentEngine {
         (payment.account, payment.loan) = (account.get(), loan);
         (payment.order_id, payment.ordered_by) = (Some(order_id), Some(user.to_owned()));
         payment.add_history_line(format!("Ordered by {user}"));
-        match rules.profile.check_transfer(&self.credit_transfer(&payment)) {
+        match rules.profile.check_transfer(&self.build_credit_transfer(&payment)) {
             Ok(()) => Ok(payment),
             Err(reason) => Err(invalid(&reason.code, &reason.text.unwrap_or_default())),
         }

@@ -3,8 +3,8 @@
 //! A booked entry is proof of settlement, so it ends doubt. A statement (camt.053) is checked in both
 //! directions: each entry must be a posted payment, and each posted payment must be an entry.
 
-use super::inbound::{MessageSource, newest_first};
-use super::{EngineWork, PaymentEngine, run_concurrently};
+use super::inbound::{MessageSource, newest_first_key};
+use super::{EngineFuture, PaymentEngine, run_concurrently};
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::iso;
@@ -19,8 +19,8 @@ use std::time::Duration;
 const LISTED_DIFFERENCES_MAX: usize = 1_000;
 /// A cross-shard posting reaches the settlement account after it is acknowledged, so a balance that differs is
 /// read again.
-const BALANCE_ATTEMPTS: u32 = 4;
-const BALANCE_DELAY: Duration = Duration::from_millis(250);
+const BALANCE_READ_ATTEMPTS: u32 = 4;
+const BALANCE_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// The result of checking one entry.
 enum EntryMatch {
@@ -35,15 +35,19 @@ impl PaymentEngine {
         &'a self,
         source: MessageSource<'a>,
         notice: &'a iso::Statement,
-    ) -> EngineWork<'a> {
+    ) -> EngineFuture<'a> {
         Box::pin(async move {
             for result in run_concurrently(
-                notice.entries.iter().map(|entry| self.check_entry(source, entry, None)).collect(),
+                notice.entries.iter().map(|entry| self.reconcile_entry(source, entry, None)).collect(),
             )
             .await
             {
                 if let EntryMatch::Difference(kind, _) = result? {
-                    self.list_rejected(source.hash, kind, "an entry of the notification matches no payment");
+                    self.record_rejected_message(
+                        source.hash,
+                        kind,
+                        "an entry of the notification matches no payment",
+                    );
                 }
             }
             Ok(())
@@ -51,12 +55,12 @@ impl PaymentEngine {
     }
 
     /// Matches an entry, settles its payment if that was outstanding, and records the statement that lists it.
-    fn check_entry<'a>(
+    fn reconcile_entry<'a>(
         &'a self,
         source: MessageSource<'a>,
         entry: &'a iso::Entry,
         statement: Option<&'a str>,
-    ) -> EngineWork<'a, EntryMatch> {
+    ) -> EngineFuture<'a, EntryMatch> {
         Box::pin(async move {
             if !entry.is_booked || (entry.transaction_id.is_none() && entry.message_id.is_none()) {
                 return Ok(EntryMatch::Other);
@@ -82,11 +86,13 @@ impl PaymentEngine {
             let mut edit = self.open(payment.id).await?;
             if self.apply_clearing_result(&mut edit, PaymentEvent::Settled) {
                 let name = if statement.is_some() { "camt.053" } else { "camt.054" };
-                edit.payment
-                    .note_message(format!("The clearing house has booked the payment ({name})"), source.hash);
+                edit.payment.add_message_to_history(
+                    format!("The clearing house has booked the payment ({name})"),
+                    source.hash,
+                );
                 self.commit(&mut edit).await?;
             }
-            if !edit.payment.state.has_moved() {
+            if !edit.payment.state.is_posted_to_settlement() {
                 return difference("not_posted");
             }
             match (statement, &edit.payment.statement) {
@@ -95,7 +101,7 @@ impl PaymentEngine {
                 }
                 (Some(statement), None) => {
                     edit.payment.statement = Some(statement.to_owned());
-                    edit.payment.note_message(
+                    edit.payment.add_message_to_history(
                         format!("Reconciled with statement {statement} (camt.053)"),
                         source.hash,
                     );
@@ -112,11 +118,13 @@ impl PaymentEngine {
         &'a self,
         source: MessageSource<'a>,
         statement: &'a iso::Statement,
-    ) -> EngineWork<'a> {
+    ) -> EngineFuture<'a> {
         Box::pin(async move {
             let (mut matched, mut other, mut differences) = (HashSet::new(), 0_u64, Vec::new());
-            let work =
-                statement.entries.iter().map(|entry| self.check_entry(source, entry, Some(&statement.id)));
+            let work = statement
+                .entries
+                .iter()
+                .map(|entry| self.reconcile_entry(source, entry, Some(&statement.id)));
             for (entry, result) in statement.entries.iter().zip(run_concurrently(work.collect()).await) {
                 let (kind, payment) = match result? {
                     EntryMatch::Payment(id) if matched.insert(id) => continue,
@@ -139,9 +147,9 @@ impl PaymentEngine {
                 }
             });
             let (mut position, mut missing) = self.position_at_statement(source, statement).await?;
-            for _ in 1..BALANCE_ATTEMPTS {
+            for _ in 1..BALANCE_READ_ATTEMPTS {
                 if closing.is_some_and(|closing| closing != position) {
-                    tokio::time::sleep(BALANCE_DELAY).await;
+                    tokio::time::sleep(BALANCE_RETRY_DELAY).await;
                     (position, missing) = self.position_at_statement(source, statement).await?;
                 }
             }
@@ -168,7 +176,7 @@ impl PaymentEngine {
                     "the statement differs from the ledger"
                 );
             }
-            let key = newest_first(source.created_ms, &statement.id);
+            let key = newest_first_key(source.created_ms, &statement.id);
             self.store
                 .commit(vec![StoreTable::Reconciliations.put_write(&key, report.to_string().into_bytes())])
                 .wait_until_durable()
@@ -191,7 +199,7 @@ impl PaymentEngine {
             )
         };
         let (last_day, mut missing) = (statement.closing.as_ref().map(|balance| balance.date), Vec::new());
-        for id in unlisted.iter().filter_map(|key| PaymentId::from_key(key)) {
+        for id in unlisted.iter().filter_map(|key| PaymentId::from_store_key(key)) {
             let payment = self.require_payment(id)?;
             let is_later_day = payment.settlement_date().zip(last_day).is_some_and(|(day, last)| day > last);
             if is_later_day || payment.changed_ms >= source.created_ms {

@@ -13,7 +13,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-const EXPIRY_INTERVAL: Duration = Duration::from_hours(1);
+const RETENTION_SWEEP_INTERVAL: Duration = Duration::from_hours(1);
 const DAY_MS: i64 = 24 * 3_600_000;
 
 impl PaymentEngine {
@@ -26,13 +26,13 @@ impl PaymentEngine {
             if let Ok(Err(error)) = result {
                 tracing::warn!(%error, "cannot delete expired payments; retrying in an hour");
             }
-            tokio::time::sleep(EXPIRY_INTERVAL).await;
+            tokio::time::sleep(RETENTION_SWEEP_INTERVAL).await;
         }
     }
 
     /// Deletes what has not changed for `days` and is no longer needed. It blocks.
     pub(super) fn delete_expired_records(&self, days: u16, now_ms: i64) -> Result<(), InterbankError> {
-        let Some(end) = self.store.expired_end(now_ms - i64::from(days) * DAY_MS, now_ms)? else {
+        let Some(end) = self.store.expired_journal_end(now_ms - i64::from(days) * DAY_MS, now_ms)? else {
             return Ok(());
         };
         let mut needed = vec![(StoreTable::Settings, SCHEME_SETTINGS_KEY.to_vec())];
@@ -42,7 +42,7 @@ impl PaymentEngine {
             }
         }
         for key in self.store.all_keys(StoreTable::Watched)? {
-            let Some(id) = PaymentId::from_key(&key) else { continue };
+            let Some(id) = PaymentId::from_store_key(&key) else { continue };
             let payment = self.require_payment(id)?;
             let hashes = payment.history.iter().filter_map(|line| line.message.clone());
             needed.extend(hashes.map(|hash| (StoreTable::Messages, hash.into_bytes())));
@@ -50,6 +50,6 @@ impl PaymentEngine {
             let tables = [StoreTable::Watched, StoreTable::Unreconciled, StoreTable::Payments];
             needed.extend(tables.map(|table| (table, key.clone())));
         }
-        Ok(self.store.delete_before(end, &needed)?)
+        Ok(self.store.delete_expired_values(end, &needed)?)
     }
 }

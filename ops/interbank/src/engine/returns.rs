@@ -3,9 +3,9 @@
 //! A return is a payment of its own, linked to the one that it returns. The link is made under the original's
 //! lock, which is always taken before the return's, and both records are stored in one commit.
 
-use super::inbound::{MessageSource, index_transaction};
-use super::{EngineWork, PaymentEdit, PaymentEngine, compose, encode};
-use crate::config::bank_key;
+use super::inbound::{MessageSource, transaction_index_write};
+use super::{EngineFuture, PaymentEdit, PaymentEngine, compose, encode};
+use crate::config::normalize_bank_id;
 use crate::error::InterbankError;
 use crate::ids::{PaymentId, fresh_message_id};
 use crate::iso::{self, reason};
@@ -21,7 +21,7 @@ fn conflict_error(text: impl Into<String>) -> InterbankError {
 }
 
 /// Returns the terms of a payment in the opposite direction.
-fn reversed_terms(terms: &PaymentTerms) -> PaymentTerms {
+fn swap_debtor_and_creditor(terms: &PaymentTerms) -> PaymentTerms {
     PaymentTerms { debtor: terms.creditor.clone(), creditor: terms.debtor.clone(), ..terms.clone() }
 }
 
@@ -45,7 +45,7 @@ impl PaymentEngine {
     }
 
     /// Returns the last day for a recall, if it has passed.
-    fn missed_deadline(&self, payment: &PaymentRecord, code: &str) -> Option<Date> {
+    fn missed_recall_deadline(&self, payment: &PaymentRecord, code: &str) -> Option<Date> {
         let deadline = self.rules.profile.recall_deadline(payment.settlement_date()?, code)?;
         Some(deadline).filter(|deadline| *deadline < self.current_scheme_date())
     }
@@ -56,11 +56,11 @@ impl PaymentEngine {
         edit: &'a mut PaymentEdit<'_>,
         code: &'a str,
         user: &'a str,
-    ) -> EngineWork<'a> {
+    ) -> EngineFuture<'a> {
         Box::pin(async move {
-            self.follow_return(edit)?;
+            self.apply_return_outcome(edit)?;
             let original = &mut edit.payment;
-            if original.kind != PaymentKind::Incoming || !original.state.has_moved() {
+            if original.kind != PaymentKind::Incoming || !original.state.is_posted_to_settlement() {
                 return Err(conflict_error("only an incoming payment that has settled can be returned"));
             }
             if original.follow_up.returned_by.is_some() {
@@ -68,7 +68,7 @@ impl PaymentEngine {
             }
             let id = original.id.for_return_attempt(original.follow_up.returns_rejected);
             let (kind, state) = (PaymentKind::OutgoingReturn, PaymentState::initial_outgoing());
-            let mut payment = PaymentRecord::new(id, kind, state, reversed_terms(&original.terms));
+            let mut payment = PaymentRecord::new(id, kind, state, swap_debtor_and_creditor(&original.terms));
             let is_in_suspense = original.state.phase == PaymentPhase::Suspense;
             payment.account =
                 if is_in_suspense { self.rules.accounts.suspense.get() } else { original.account };
@@ -85,15 +85,15 @@ impl PaymentEngine {
 
             let mut sending = self.lock_payment(id).await.into_edit(payment);
             self.admit_within_position_limit(&mut sending).await?;
-            self.save_both(edit, &mut sending).await?;
+            self.save_payment_and_return(edit, &mut sending).await?;
             // The return is durable, so a timer completes it if the ledger is unavailable now.
             let _retried = self.run(&mut sending).await;
-            if self.follow_return(edit)? { self.commit(edit).await } else { Ok(()) }
+            if self.apply_return_outcome(edit)? { self.commit(edit).await } else { Ok(()) }
         })
     }
 
     /// Stores a payment and its new return in one commit.
-    async fn save_both(
+    async fn save_payment_and_return(
         &self,
         original: &mut PaymentEdit<'_>,
         new: &mut PaymentEdit<'_>,
@@ -108,10 +108,10 @@ impl PaymentEngine {
     }
 
     /// Records the result of this bank's return in the returned payment, and returns whether there is one.
-    pub(super) fn follow_return(&self, edit: &mut PaymentEdit<'_>) -> Result<bool, InterbankError> {
+    pub(super) fn apply_return_outcome(&self, edit: &mut PaymentEdit<'_>) -> Result<bool, InterbankError> {
         let Some(id) = edit.payment.pending_return() else { return Ok(false) };
         let (sent, payment) = (self.require_payment(id)?, &mut edit.payment);
-        if sent.state.has_moved() {
+        if sent.state.is_posted_to_settlement() {
             payment.follow_up.returned = sent.terms.amount;
             payment.add_history_line(format!("Return {id} has settled"));
             close_recall(payment, RecallStatus::Accepted, None);
@@ -132,8 +132,8 @@ impl PaymentEngine {
 
     /// Rejects the other bank's open recall, if there is one.
     pub(super) fn reject_recall(&self, edit: &mut PaymentEdit<'_>, code: &str) {
-        let Some(recall) = edit.payment.open_recall() else { return };
-        let body = compose::recall_rejection(&recall.id, self.original_reference(&edit.payment), code);
+        let Some(recall) = edit.payment.unresolved_recall() else { return };
+        let body = compose::build_recall_rejection(&recall.id, self.original_reference(&edit.payment), code);
         close_recall(&mut edit.payment, RecallStatus::Rejected, Some(code));
         self.send(edit, &format!("Recall rejected with {code}"), body);
     }
@@ -146,7 +146,7 @@ impl PaymentEngine {
         user: &str,
     ) -> Result<(), InterbankError> {
         let payment = &mut edit.payment;
-        if payment.kind != PaymentKind::Outgoing || !payment.state.has_moved() {
+        if payment.kind != PaymentKind::Outgoing || !payment.state.is_posted_to_settlement() {
             return Err(conflict_error("only an outgoing payment that has settled can be recalled"));
         }
         if payment.follow_up.recall.as_ref().is_some_and(|recall| recall.status != RecallStatus::Rejected) {
@@ -155,12 +155,12 @@ impl PaymentEngine {
         if payment.follow_up.returned >= payment.terms.amount {
             return Err(conflict_error("the payment has been returned"));
         }
-        if let Some(deadline) = self.missed_deadline(payment, code) {
+        if let Some(deadline) = self.missed_recall_deadline(payment, code) {
             return Err(conflict_error(format!("the last day for a recall with {code} was {deadline}")));
         }
         payment.follow_up.recall = Some(self.new_recall(fresh_message_id(), code));
         payment.add_history_line(format!("Recalled by {user} with {code}"));
-        self.send_recall(edit);
+        self.stage_recall_request(edit);
         Ok(())
     }
 
@@ -169,19 +169,19 @@ impl PaymentEngine {
         &'a self,
         source: MessageSource<'a>,
         item: &'a iso::PaymentReturn,
-    ) -> EngineWork<'a> {
+    ) -> EngineFuture<'a> {
         Box::pin(async move {
             let mut original = match self.find_referenced_payment(&item.original, &[PaymentKind::Outgoing])? {
                 Some(payment) => Some(self.open(payment.id).await?),
                 None => None,
             };
-            let payment = self.incoming_return(source, item);
+            let payment = self.build_incoming_return(source, item);
             let lock = self.lock_payment(payment.id).await;
             let earlier = self.load(payment.id)?;
             let is_new = earlier.is_none();
             let mut edit = lock.into_edit(earlier.unwrap_or(payment));
             if is_new {
-                edit.staged.writes.push(index_transaction(&edit.payment));
+                edit.staged.writes.push(transaction_index_write(&edit.payment));
                 let is_valid = item.amount.currency == self.rules.profile.currency && item.amount.minor > 0;
                 let is_linked = match original.as_mut().filter(|_| is_valid) {
                     Some(original) => self.link_return(source, original, &mut edit).await?,
@@ -193,7 +193,7 @@ impl PaymentEngine {
                     edit.payment.state = edit.payment.state.with_phase(PaymentPhase::Declined);
                 } else if !is_linked {
                     let text = "it matches no payment that can still be returned";
-                    edit.payment.reason = Some(PaymentReason::new(reason::NOT_RECEIVED, text));
+                    edit.payment.reason = Some(PaymentReason::new(reason::ORIGINAL_NOT_RECEIVED, text));
                     edit.payment.add_history_line(format!("Goes to the suspense account: {text}"));
                 }
             }
@@ -211,9 +211,10 @@ impl PaymentEngine {
         })
     }
 
-    fn incoming_return(&self, source: MessageSource<'_>, item: &iso::PaymentReturn) -> PaymentRecord {
+    fn build_incoming_return(&self, source: MessageSource<'_>, item: &iso::PaymentReturn) -> PaymentRecord {
         let original = item.original.transaction_id.as_ref().unwrap_or(&item.original.message_id);
-        let id = PaymentId::of_incoming_return(bank_key(&self.rules.clearing_house), original, &item.id);
+        let id =
+            PaymentId::for_incoming_return(normalize_bank_id(&self.rules.clearing_house), original, &item.id);
         let terms = PaymentTerms {
             amount: item.amount.minor,
             currency: item.amount.currency.clone(),
@@ -230,8 +231,10 @@ impl PaymentEngine {
             ..MessageReferences::default()
         };
         payment.follow_up.return_reason = Some(item.reason.code.clone());
-        payment
-            .note_message(format!("Received as a return with {} (pacs.004)", item.reason.code), source.hash);
+        payment.add_message_to_history(
+            format!("Received as a return with {} (pacs.004)", item.reason.code),
+            source.hash,
+        );
         payment
     }
 
@@ -249,22 +252,26 @@ impl PaymentEngine {
         }
         // A return can overtake the status of its payment, and proves that the payment settled.
         if self.apply_clearing_result(original, PaymentEvent::Settled) {
-            original.payment.note_message("A return shows that the payment has settled", source.hash);
+            original
+                .payment
+                .add_message_to_history("A return shows that the payment has settled", source.hash);
             self.commit(original).await?;
         }
         let payment = &mut original.payment;
-        if !payment.state.has_moved() {
+        if !payment.state.is_posted_to_settlement() {
             return Ok(false);
         }
-        new.terms = PaymentTerms { amount: new.terms.amount, ..reversed_terms(&payment.terms) };
+        new.terms = PaymentTerms { amount: new.terms.amount, ..swap_debtor_and_creditor(&payment.terms) };
         (new.account, new.state.target) = (payment.account, CreditTarget::Account);
         new.follow_up.original = Some(payment.id);
         (payment.follow_up.returned, payment.follow_up.returned_by) = (total, Some(new.id));
         let code = new.follow_up.return_reason.as_deref().unwrap_or_default();
-        payment
-            .note_message(format!("{} returned with {code} (pacs.004)", new.currency_amount()), source.hash);
+        payment.add_message_to_history(
+            format!("{} returned with {code} (pacs.004)", new.currency_amount()),
+            source.hash,
+        );
         close_recall(payment, RecallStatus::Accepted, None);
-        self.save_both(original, edit).await?;
+        self.save_payment_and_return(original, edit).await?;
         Ok(true)
     }
 
@@ -272,28 +279,35 @@ impl PaymentEngine {
         &'a self,
         source: MessageSource<'a>,
         recall: &'a iso::RecallRequest,
-    ) -> EngineWork<'a> {
+    ) -> EngineFuture<'a> {
         Box::pin(async move {
             let Some(payment) = self.find_referenced_payment(&recall.original, &[PaymentKind::Incoming])?
             else {
-                self.list_rejected(source.hash, "unknown_payment", "the recall refers to no known payment");
-                let body =
-                    compose::recall_rejection(&recall.id, recall.original.clone(), reason::NOT_RECEIVED);
-                return self.send_alone(body).await;
+                self.record_rejected_message(
+                    source.hash,
+                    "unknown_payment",
+                    "the recall refers to no known payment",
+                );
+                let body = compose::build_recall_rejection(
+                    &recall.id,
+                    recall.original.clone(),
+                    reason::ORIGINAL_NOT_RECEIVED,
+                );
+                return self.send_standalone_message(body).await;
             };
             let mut edit = self.open(payment.id).await?;
-            self.follow_return(&mut edit)?;
+            self.apply_return_outcome(&mut edit)?;
             let (payment, code) = (&mut edit.payment, &recall.reason.code);
             let rejection = match payment.follow_up.recall.as_ref().filter(|earlier| earlier.id == recall.id)
             {
                 Some(earlier) if earlier.status == RecallStatus::Rejected => earlier.answer.clone(),
                 Some(_) => return self.commit(&mut edit).await,
-                None if payment.state.is_rejected() => Some(reason::NOT_RECEIVED.to_owned()),
+                None if payment.state.is_rejected() => Some(reason::ORIGINAL_NOT_RECEIVED.to_owned()),
                 None if payment.follow_up.returned > 0 => Some(reason::ALREADY_RETURNED.to_owned()),
-                None => self.missed_deadline(payment, code).map(|_| reason::LEGAL_DECISION.to_owned()),
+                None => self.missed_recall_deadline(payment, code).map(|_| reason::LEGAL_DECISION.to_owned()),
             };
             payment.follow_up.recall = Some(self.new_recall(recall.id.clone(), code));
-            payment.note_message(
+            payment.add_message_to_history(
                 format!("The payer's bank recalls the payment with {code} (camt.056)"),
                 source.hash,
             );
@@ -308,30 +322,35 @@ impl PaymentEngine {
         &'a self,
         source: MessageSource<'a>,
         item: &'a iso::RecallResolution,
-    ) -> EngineWork<'a> {
+    ) -> EngineFuture<'a> {
         Box::pin(async move {
             let Some(payment) = self.find_referenced_payment(&item.original, &[PaymentKind::Outgoing])?
             else {
-                self.list_rejected(source.hash, "unknown_payment", "the response refers to no known payment");
+                self.record_rejected_message(
+                    source.hash,
+                    "unknown_payment",
+                    "the response refers to no known payment",
+                );
                 return Ok(());
             };
             let mut edit = self.open(payment.id).await?;
             let payment = &mut edit.payment;
             let is_current =
                 |recall: &PaymentRecall| item.recall_id.as_ref().is_none_or(|id| *id == recall.id);
-            if !payment.open_recall().is_some_and(is_current) {
+            if !payment.unresolved_recall().is_some_and(is_current) {
                 return Ok(());
             }
             let text = match item.outcome {
                 iso::RecallOutcome::Accepted => "The recall was accepted; waiting for the return".to_owned(),
                 iso::RecallOutcome::Pending => "The recall is pending".to_owned(),
                 iso::RecallOutcome::Rejected => {
-                    let code = item.reason.as_ref().map_or(reason::NOT_SPECIFIED, |reason| &reason.code);
+                    let code =
+                        item.reason.as_ref().map_or(reason::REASON_NOT_SPECIFIED, |reason| &reason.code);
                     close_recall(payment, RecallStatus::Rejected, Some(code));
                     format!("The recall was rejected with {code}")
                 }
             };
-            payment.note_message(format!("{text} (camt.029)"), source.hash);
+            payment.add_message_to_history(format!("{text} (camt.029)"), source.hash);
             self.commit(&mut edit).await
         })
     }

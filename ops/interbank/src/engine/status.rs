@@ -17,7 +17,7 @@ impl PaymentEngine {
                 return Ok(payment);
             }
         }
-        let mut found = self.with_transaction_id(text)?;
+        let mut found = self.find_payments_by_transaction_id(text)?;
         if found.len() > 1 {
             let ids: Vec<_> = found.iter().map(|payment| payment.id.to_string()).collect();
             return Err(InterbankError::Conflict(format!(
@@ -46,7 +46,7 @@ impl PaymentEngine {
         } else {
             let from = after.map(|id| [&id.to_bytes()[..], b"\0"].concat()).unwrap_or_default();
             let keys = self.store.scan_keys(StoreTable::Payments, b"", &from, limit)?;
-            keys.iter().filter_map(|key| PaymentId::from_key(key)).collect()
+            keys.iter().filter_map(|key| PaymentId::from_store_key(key)).collect()
         };
         ids.into_iter().map(|id| self.require_payment(id)).collect()
     }

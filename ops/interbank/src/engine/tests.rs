@@ -10,7 +10,7 @@ use crate::machine::PaymentEvent;
 use crate::payment::{PaymentRecord, RecallStatus, now_ms};
 use crate::store::StoreTable;
 use bank::{
-    ANN_ACCOUNT, CASH_ACCOUNT, IN_DOUBT_ACCOUNT, SETTLEMENT_ACCOUNT, SUSPENSE_ACCOUNT, SchemeBank,
+    ANN_ACCOUNT, CASH_ACCOUNT, IN_DOUBT_ACCOUNT, SETTLEMENT_ACCOUNT, SUSPENSE_ACCOUNT, TestSchemeBank,
     WriteFailure, money_from_euro_cents,
 };
 use serde_json::json;
@@ -21,7 +21,7 @@ fn status_and_reason_code(payment: &PaymentRecord) -> (&str, &str) {
 }
 
 /// Returns the code and the reason of the last message, which must be a pacs.002.
-fn last_status(bank: &mut SchemeBank) -> (StatusCode, Option<String>) {
+fn last_sent_status(bank: &mut TestSchemeBank) -> (StatusCode, Option<String>) {
     let IsoMessageBody::Statuses(statuses) = &bank.sent_messages().last().unwrap().body else {
         panic!("not a status")
     };
@@ -29,12 +29,12 @@ fn last_status(bank: &mut SchemeBank) -> (StatusCode, Option<String>) {
 }
 
 /// Returns the number of different messages of a kind that the bank has sent.
-fn count_distinct_sent(bank: &mut SchemeBank, kind: Kind) -> usize {
+fn count_distinct_sent(bank: &mut TestSchemeBank, kind: Kind) -> usize {
     let messages = bank.sent_messages().iter().filter(|message| message.body.kind() == kind);
     messages.map(|message| format!("{message:?}")).collect::<BTreeSet<_>>().len()
 }
 
-fn disburse_sample_loan(bank: &SchemeBank) {
+fn disburse_sample_loan(bank: &TestSchemeBank) {
     bank.execute_ledger_command(
         &json!({"op": "put_product", "id": "7", "ledger": 978, "daily_rate": "0.05", "periods": 5,
         "period": {"unit": "month", "every": 1}, "amortisation": "equal_principal", "day_count": "act/365",
@@ -45,8 +45,8 @@ fn disburse_sample_loan(bank: &SchemeBank) {
 }
 
 /// Takes payments through every kind of posting, and returns the number of attempts to write to the ledger.
-async fn day_of_payments(failure: Option<WriteFailure>) -> usize {
-    let mut bank = SchemeBank::new("", failure).await;
+async fn run_all_posting_scenarios(failure: Option<WriteFailure>) -> usize {
+    let mut bank = TestSchemeBank::new("", failure).await;
     disburse_sample_loan(&bank);
     bank.submit_sample_order("settles", "100.00").await;
     bank.receive_status_report("settles", None).await;
@@ -91,15 +91,15 @@ async fn day_of_payments(failure: Option<WriteFailure>) -> usize {
 
 #[tokio::test]
 async fn restart_before_or_after_any_posting_changes_no_balance() {
-    assert_eq!(day_of_payments(None).await, 25);
+    assert_eq!(run_all_posting_scenarios(None).await, 25);
     for failure in [WriteFailure::BeforeItIsApplied, WriteFailure::AfterItIsApplied] {
-        assert_eq!(day_of_payments(Some(failure)).await, 50);
+        assert_eq!(run_all_posting_scenarios(Some(failure)).await, 50);
     }
 }
 
 #[tokio::test]
 async fn payer_is_restored_and_then_owes_a_late_settlement() {
-    let mut bank = SchemeBank::new("", None).await;
+    let mut bank = TestSchemeBank::new("", None).await;
     bank.submit_sample_order("rent", "800.00").await;
     assert_eq!(bank.expire_deadlines("rent").await.status_name(), "in_doubt");
     assert_eq!(
@@ -130,20 +130,21 @@ async fn payer_is_restored_and_then_owes_a_late_settlement() {
 
 #[tokio::test]
 async fn repeated_order_pays_once_even_without_the_state_directory() {
-    let mut bank = SchemeBank::new("", None).await;
+    let mut bank = TestSchemeBank::new("", None).await;
     bank.submit_sample_order("rent", "100.00").await;
     bank.submit_sample_order("rent", "100.00").await;
-    let other = bank.engine().submit_order(SchemeBank::sample_order_request("rent", "100.01"), "ann").await;
+    let other =
+        bank.engine().submit_order(TestSchemeBank::sample_order_request("rent", "100.01"), "ann").await;
     assert!(matches!(other, Err(InterbankError::Conflict(_))));
     bank.receive_status_report("rent", None).await;
     bank.receive_incoming_payment("T1", ANN_ACCOUNT, 500, "gift").await;
     bank.receive_status_report("T1", None).await;
     assert_eq!(count_distinct_sent(&mut bank, Kind::Transfer), 1);
 
-    bank.lose_state().await;
+    bank.restart_with_empty_state().await;
     assert_eq!(bank.submit_sample_order("rent", "100.00").await.status_name(), "settled");
     assert_eq!(bank.receive_incoming_payment("T1", ANN_ACCOUNT, 500, "gift").await.status_name(), "credited");
-    bank.lose_state().await;
+    bank.restart_with_empty_state().await;
     assert_eq!(status_and_reason_code(&bank.submit_sample_order("rent", "5.00").await), ("rejected", "AM05"));
     assert_eq!(
         (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent(&mut bank, Kind::Transfer)),
@@ -153,7 +154,7 @@ async fn repeated_order_pays_once_even_without_the_state_directory() {
 
 /// Applies an event to a payment while one of the bank's accounts is closed, and then opens that account again.
 async fn apply_with_closed_account(
-    bank: &mut SchemeBank,
+    bank: &mut TestSchemeBank,
     id: &str,
     event: PaymentEvent,
     (reservation, account): (u64, u128),
@@ -173,7 +174,7 @@ async fn apply_with_closed_account(
 
 #[tokio::test]
 async fn payment_stalls_while_an_account_of_the_bank_is_closed_and_then_posts_once() {
-    let mut bank = SchemeBank::new("", None).await;
+    let mut bank = TestSchemeBank::new("", None).await;
     bank.submit_sample_order("rent", "100.00").await;
     bank.expire_deadlines("rent").await;
     apply_with_closed_account(&mut bank, "rent", PaymentEvent::RestoreDue, (10, IN_DOUBT_ACCOUNT)).await;
@@ -186,7 +187,7 @@ async fn payment_stalls_while_an_account_of_the_bank_is_closed_and_then_posts_on
     assert_eq!(bank.engine().status_json().unwrap()["stalled"], 0);
 
     // Without the journal, the ids that were posted are found again.
-    bank.lose_state().await;
+    bank.restart_with_empty_state().await;
     bank.submit_sample_order("rent", "100.00").await;
     bank.receive_incoming_payment("T1", 404, 700, "unknown payee").await;
     assert_eq!(bank.receive_status_report("rent", None).await.status_name(), "settled");
@@ -198,7 +199,7 @@ async fn payment_stalls_while_an_account_of_the_bank_is_closed_and_then_posts_on
 
 #[tokio::test]
 async fn retention_deletes_finished_payments_and_keeps_open_ones() {
-    let mut bank = SchemeBank::new("", None).await;
+    let mut bank = TestSchemeBank::new("", None).await;
     bank.submit_sample_order("finished", "100.00").await;
     let finished = bank.receive_status_report("finished", None).await;
     let finished_message = finished.history.iter().find_map(|line| line.message.clone()).unwrap();
@@ -227,14 +228,14 @@ async fn retention_deletes_finished_payments_and_keeps_open_ones() {
 
 #[tokio::test]
 async fn position_limit_counts_reservations_and_funding() {
-    let mut bank = SchemeBank::new("position_limit = '50.00'", None).await;
+    let mut bank = TestSchemeBank::new("position_limit = '50.00'", None).await;
     assert_eq!(bank.submit_sample_order("a", "30.00").await.status_name(), "sent");
     assert_eq!(status_and_reason_code(&bank.submit_sample_order("b", "20.01").await), ("rejected", "AM23"));
     assert_eq!(bank.submit_sample_order("c", "20.00").await.status_name(), "sent");
     bank.receive_status_report("a", Some("AC01")).await;
     bank.post_transfer(2, SETTLEMENT_ACCOUNT, CASH_ACCOUNT, 1_000);
     let orders = (0..9).map(|index| {
-        bank.engine().submit_order(SchemeBank::sample_order_request(&format!("d{index}"), "10.00"), "ann")
+        bank.engine().submit_order(TestSchemeBank::sample_order_request(&format!("d{index}"), "10.00"), "ann")
     });
     let results = super::run_concurrently(orders.collect()).await;
     assert_eq!(
@@ -245,7 +246,7 @@ async fn position_limit_counts_reservations_and_funding() {
 
 #[tokio::test]
 async fn approval_and_resolution_need_a_second_user() {
-    let mut bank = SchemeBank::new("approve_above = '100.00'", None).await;
+    let mut bank = TestSchemeBank::new("approve_above = '100.00'", None).await;
     assert_eq!(bank.submit_sample_order("large", "100.01").await.status_name(), "held");
     assert!(matches!(
         bank.perform_operation("large", "approve", json!({}), "ann").await,
@@ -280,22 +281,23 @@ async fn approval_and_resolution_need_a_second_user() {
 
 #[tokio::test]
 async fn incoming_payment_is_credited_once_and_only_when_confirmed() {
-    let mut bank = SchemeBank::new("", None).await;
+    let mut bank = TestSchemeBank::new("", None).await;
     assert_eq!(
         status_and_reason_code(&bank.receive_incoming_payment("T0", 404, 100, "x").await),
         ("rejected", "AC01")
     );
-    assert_eq!(last_status(&mut bank), (StatusCode::Rejected, Some("AC01".to_owned())));
+    assert_eq!(last_sent_status(&mut bank), (StatusCode::Rejected, Some("AC01".to_owned())));
     assert_eq!(
         status_and_reason_code(&bank.receive_incoming_payment("T1", SETTLEMENT_ACCOUNT, 100, "x").await),
         ("rejected", "AC01")
     );
     for _copy in 0..2 {
         bank.receive_incoming_payment("T2", ANN_ACCOUNT, 500, "gift").await;
-        assert_eq!(last_status(&mut bank), (StatusCode::Accepted, None));
+        assert_eq!(last_sent_status(&mut bank), (StatusCode::Accepted, None));
     }
-    bank.receive("another message", SchemeBank::credit_transfer("T2", ANN_ACCOUNT, 500, "gift")).await;
-    assert_eq!(last_status(&mut bank), (StatusCode::Rejected, Some("AM05".to_owned())));
+    bank.receive("another message", TestSchemeBank::sample_credit_transfer("T2", ANN_ACCOUNT, 500, "gift"))
+        .await;
+    assert_eq!(last_sent_status(&mut bank), (StatusCode::Rejected, Some("AM05".to_owned())));
     assert_eq!(bank.posted_and_reserved(ANN_ACCOUNT), (100_000, 500));
     bank.receive_status_report("T2", None).await;
     bank.receive_status_report("T2", None).await;
@@ -311,31 +313,31 @@ async fn incoming_payment_is_credited_once_and_only_when_confirmed() {
     );
 
     bank.receive_bytes(b"<Document><broken").await;
-    assert_eq!(last_status(&mut bank), (StatusCode::Rejected, Some("FF01".to_owned())));
+    assert_eq!(last_sent_status(&mut bank), (StatusCode::Rejected, Some("FF01".to_owned())));
     assert_eq!(bank.engine().newest_records(StoreTable::RejectedMessages, 10).unwrap().len(), 2);
 }
 
 #[tokio::test]
 async fn acceptance_is_repeated_after_the_clearing_house_has_timed_out() {
-    let mut bank = SchemeBank::new("", None).await;
+    let mut bank = TestSchemeBank::new("", None).await;
     bank.receive_incoming_payment("T1", ANN_ACCOUNT, 500, "gift").await;
-    let first = last_status(&mut bank);
+    let first = last_sent_status(&mut bank);
     assert_ne!(first.0, StatusCode::Rejected);
     bank.receive_status_report("T1", Some("AB05")).await;
     assert!(bank.receive_incoming_payment("T1", ANN_ACCOUNT, 500, "gift").await.state.is_rejected());
-    assert_eq!((last_status(&mut bank), bank.posted_and_reserved(ANN_ACCOUNT)), (first, (100_000, 0)));
+    assert_eq!((last_sent_status(&mut bank), bank.posted_and_reserved(ANN_ACCOUNT)), (first, (100_000, 0)));
 }
 
 #[tokio::test]
 async fn loan_is_paid_out_once_and_repaid_by_reference() {
-    let mut bank = SchemeBank::new("", None).await;
+    let mut bank = TestSchemeBank::new("", None).await;
     disburse_sample_loan(&bank);
     for _attempt in 0..2 {
         let order = OrderRequest {
             id: None,
             amount: None,
             loan: Some("5".to_owned()),
-            ..SchemeBank::sample_order_request("", "")
+            ..TestSchemeBank::sample_order_request("", "")
         };
         bank.engine().submit_order(order, "ann").await.unwrap();
     }
@@ -364,7 +366,7 @@ async fn loan_is_paid_out_once_and_repaid_by_reference() {
 
 #[tokio::test]
 async fn returns_and_recalls_move_money_back_once() {
-    let mut bank = SchemeBank::new("", None).await;
+    let mut bank = TestSchemeBank::new("", None).await;
     // The return overtakes the status of its payment.
     bank.submit_sample_order("rent", "100.00").await;
     for _copy in 0..2 {
@@ -408,7 +410,7 @@ async fn returns_and_recalls_move_money_back_once() {
 
 #[tokio::test]
 async fn statement_ends_doubt_and_shows_each_difference() {
-    let mut bank = SchemeBank::new("", None).await;
+    let mut bank = TestSchemeBank::new("", None).await;
     let mut entries = Vec::new();
     for (id, listed) in [("in doubt", Some(1_000)), ("other amount", Some(999)), ("unlisted", None)] {
         let payment = bank.submit_sample_order(id, "10.00").await;

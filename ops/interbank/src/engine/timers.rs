@@ -1,7 +1,7 @@
 //! A payment's timeouts and retries. All deadlines derive from the stored record, so they survive a
 //! restart. Intervals grow with the age of what they wait for.
 
-use super::{PaymentEdit, PaymentEngine, TASKS_MAX};
+use super::{CONCURRENT_TASKS_MAX, PaymentEdit, PaymentEngine};
 use crate::config::RecallPolicy;
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 
 const TICK_INTERVAL: Duration = Duration::from_millis(20);
-const POSITION_INTERVAL: Duration = Duration::from_millis(500);
+const POSITION_REFRESH_INTERVAL: Duration = Duration::from_millis(500);
 const SECOND_MS: i64 = 1_000;
 const HOUR_MS: i64 = 3_600_000;
 /// The number of rejected returns after which a clerk has to answer a recall.
@@ -33,9 +33,9 @@ fn awaits_screening(payment: &PaymentRecord) -> bool {
 impl PaymentEngine {
     /// Fires the timers until the future is dropped.
     pub(crate) async fn run_timers(self: Arc<Self>) -> Infallible {
-        let permits = Arc::new(Semaphore::new(TASKS_MAX));
+        let permits = Arc::new(Semaphore::new(CONCURRENT_TASKS_MAX));
         loop {
-            let due = lock_ignoring_poison(&self.tracker).pop_due(now_ms());
+            let due = lock_ignoring_poison(&self.tracker).pop_due_timer(now_ms());
             let Some(id) = due else {
                 tokio::time::sleep(TICK_INTERVAL).await;
                 continue;
@@ -51,9 +51,9 @@ impl PaymentEngine {
     }
 
     /// Keeps the reading of the settlement position fresh until the future is dropped.
-    pub(crate) async fn follow_position(self: Arc<Self>) -> Infallible {
+    pub(crate) async fn run_position_refresh(self: Arc<Self>) -> Infallible {
         loop {
-            tokio::time::sleep(POSITION_INTERVAL).await;
+            tokio::time::sleep(POSITION_REFRESH_INTERVAL).await;
             // The previous reading stays valid as a lower bound.
             let _unavailable = self.position.read(&self.ledger).await;
         }
@@ -65,14 +65,14 @@ impl PaymentEngine {
         cycle.map_or(payment.sent_ms, |cycle| cycle.cut_off.as_millisecond())
     }
 
-    fn doubt_ms(&self, payment: &PaymentRecord) -> Option<i64> {
+    fn in_doubt_deadline_ms(&self, payment: &PaymentRecord) -> Option<i64> {
         let is_waiting = matches!(payment.state.phase, PaymentPhase::Sent | PaymentPhase::Accepted);
         is_waiting.then(|| {
             self.clock_start_ms(payment) + duration_to_ms(self.rules.profile.clock.status_request_after())
         })
     }
 
-    fn restore_ms(&self, payment: &PaymentRecord) -> Option<i64> {
+    fn restore_payer_deadline_ms(&self, payment: &PaymentRecord) -> Option<i64> {
         let is_reserved = matches!(payment.state.phase, PaymentPhase::Sent | PaymentPhase::InDoubt);
         let after = self.rules.profile.clock.restore_payer_after();
         let after = after.filter(|_| is_reserved && payment.kind == PaymentKind::Outgoing)?;
@@ -80,34 +80,34 @@ impl PaymentEngine {
     }
 
     /// Returns when the status request or the recall is sent again.
-    fn repeat_ms(&self, payment: &PaymentRecord) -> Option<i64> {
+    fn resend_deadline_ms(&self, payment: &PaymentRecord) -> Option<i64> {
         let grown_ms = if payment.state.is_in_doubt() {
             ((payment.asked_ms - payment.changed_ms) / 10).min(HOUR_MS)
         } else {
-            let recall = payment.open_recall().filter(|_| payment.kind.is_outgoing())?;
+            let recall = payment.unresolved_recall().filter(|_| payment.kind.is_outgoing())?;
             ((payment.asked_ms - recall.requested_ms) / 2).min(24 * HOUR_MS)
         };
         Some(payment.asked_ms + grown_ms.max(duration_to_ms(self.rules.profile.clock.status_request_every())))
     }
 
-    fn collection_ms(payment: &PaymentRecord) -> Option<i64> {
+    fn next_collection_at_ms(payment: &PaymentRecord) -> Option<i64> {
         let delay_ms = ((payment.changed_ms - payment.sent_ms) / 10).clamp(SECOND_MS, HOUR_MS);
         (payment.state.phase == PaymentPhase::Owed).then_some(payment.changed_ms + delay_ms)
     }
 
     /// Returns whether the other bank's open recall can be answered without a clerk.
-    fn answers_recall(&self, payment: &PaymentRecord) -> bool {
+    fn can_auto_resolve_recall(&self, payment: &PaymentRecord) -> bool {
         let accepts = self.rules.recalls == RecallPolicy::Accept
-            && payment.state.has_moved()
+            && payment.state.is_posted_to_settlement()
             && payment.follow_up.returned_by.is_none()
             && payment.follow_up.returns_rejected < AUTOMATIC_RETURNS_MAX;
         payment.kind == PaymentKind::Incoming
-            && payment.open_recall().is_some()
+            && payment.unresolved_recall().is_some()
             && (accepts || payment.state.is_rejected())
     }
 
     /// Returns when the payment must be looked at again.
-    pub(super) fn next_timer(&self, payment: &PaymentRecord) -> Option<i64> {
+    pub(super) fn next_deadline_ms(&self, payment: &PaymentRecord) -> Option<i64> {
         let now = now_ms();
         if payment.state.pending_action().is_some() {
             // The task that holds the lock is about to perform it.
@@ -117,11 +117,11 @@ impl PaymentEngine {
             || awaits_screening(payment)
             || payment.pending_return().is_some();
         let deadlines = [
-            self.doubt_ms(payment),
-            self.restore_ms(payment),
-            self.repeat_ms(payment),
-            Self::collection_ms(payment),
-            self.answers_recall(payment)
+            self.in_doubt_deadline_ms(payment),
+            self.restore_payer_deadline_ms(payment),
+            self.resend_deadline_ms(payment),
+            Self::next_collection_at_ms(payment),
+            self.can_auto_resolve_recall(payment)
                 .then(|| now + 100 * i64::from(payment.follow_up.returns_rejected).pow(2)),
             polls.then(|| now + ((now - payment.changed_ms) / 100).clamp(SECOND_MS / 2, 30 * SECOND_MS)),
         ];
@@ -130,14 +130,14 @@ impl PaymentEngine {
 
     pub(super) async fn on_timer(&self, id: PaymentId) -> Result<(), InterbankError> {
         let mut edit = self.open(id).await?;
-        if self.follow_return(&mut edit)? || self.apply_first_due_deadline(&mut edit, now_ms())? {
+        if self.apply_return_outcome(&mut edit)? || self.apply_first_due_deadline(&mut edit, now_ms())? {
             return self.commit(&mut edit).await;
         }
-        if self.answers_recall(&edit.payment) {
-            if edit.payment.state.has_moved() {
+        if self.can_auto_resolve_recall(&edit.payment) {
+            if edit.payment.state.is_posted_to_settlement() {
                 return self.start_return(&mut edit, reason::FOLLOWING_RECALL, "the system").await;
             }
-            self.reject_recall(&mut edit, reason::NOT_RECEIVED);
+            self.reject_recall(&mut edit, reason::ORIGINAL_NOT_RECEIVED);
             return self.commit(&mut edit).await;
         }
         self.update_payment_tracker(&edit.payment);
@@ -151,24 +151,26 @@ impl PaymentEngine {
         now: i64,
     ) -> Result<bool, InterbankError> {
         let (payment, is_due) = (&edit.payment, |deadline: Option<i64>| deadline.is_some_and(|ms| ms <= now));
-        let must_restore = is_due(self.restore_ms(payment));
-        if is_due(self.doubt_ms(payment)) || (must_restore && payment.state.phase == PaymentPhase::Sent) {
+        let must_restore = is_due(self.restore_payer_deadline_ms(payment));
+        if is_due(self.in_doubt_deadline_ms(payment))
+            || (must_restore && payment.state.phase == PaymentPhase::Sent)
+        {
             edit.payment.add_history_line("In doubt: the clearing house has not reported the result in time");
             self.apply(edit, PaymentEvent::Timeout);
-            self.request_status(edit);
+            self.stage_status_request(edit);
         } else if must_restore {
             edit.payment.add_history_line("The scheme's time is up: the bank takes over the reservation");
             self.apply(edit, PaymentEvent::RestoreDue);
-        } else if is_due(self.repeat_ms(payment)) {
+        } else if is_due(self.resend_deadline_ms(payment)) {
             if lock_ignoring_poison(&self.transport_error).is_some() {
                 // The previous request is probably still in the outbox.
                 edit.payment.asked_ms = now;
             } else if payment.state.is_in_doubt() {
-                self.request_status(edit);
+                self.stage_status_request(edit);
             } else {
-                self.send_recall(edit);
+                self.stage_recall_request(edit);
             }
-        } else if is_due(Self::collection_ms(payment))
+        } else if is_due(Self::next_collection_at_ms(payment))
             || (payment.state.phase == PaymentPhase::Held
                 && self.check_outgoing_clearance(payment)?.0 != PaymentEvent::Hold)
         {

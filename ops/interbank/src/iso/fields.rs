@@ -67,7 +67,9 @@ impl<'a> ElementRef<'a> {
     }
 
     pub(super) fn read_text(self, path: &'a str, length_max: usize) -> ReadResult<Option<String>> {
-        self.read_validated_text(path, "is empty or too long", &|text| values::is_text(text, length_max))
+        self.read_validated_text(path, "is empty or too long", &|text| {
+            values::is_valid_xml_text(text, length_max)
+        })
     }
 
     pub(super) fn id(self, path: &'a str) -> ReadResult<String> {
@@ -75,7 +77,7 @@ impl<'a> ElementRef<'a> {
     }
 
     /// Returns the identifier at the first of the paths that exists.
-    pub(super) fn any_id(self, paths: &[&'a str]) -> ReadResult<Option<String>> {
+    pub(super) fn read_first_id(self, paths: &[&'a str]) -> ReadResult<Option<String>> {
         paths.iter().find_map(|path| self.read_text(path, ID_LENGTH_MAX).transpose()).transpose()
     }
 
@@ -99,7 +101,7 @@ impl<'a> ElementRef<'a> {
     }
 
     /// Reads a choice between a date and a timestamp.
-    pub(super) fn date_choice(self, path: &'a str) -> ReadResult<Option<Date>> {
+    pub(super) fn read_date_or_timestamp(self, path: &'a str) -> ReadResult<Option<Date>> {
         let Some(choice) = self.optional_element(path)? else { return Ok(None) };
         Ok(choice.read_date("Dt")?.or(choice.read_date("DtTm")?))
     }
@@ -111,7 +113,7 @@ impl<'a> ElementRef<'a> {
         })
     }
 
-    pub(super) fn is_credit(self) -> ReadResult<Option<bool>> {
+    pub(super) fn read_credit_indicator(self) -> ReadResult<Option<bool>> {
         self.parse_element("CdtDbtInd", "is neither CRDT nor DBIT", &|node| match node.text_content() {
             "CRDT" => Some(true),
             "DBIT" => Some(false),
@@ -151,7 +153,7 @@ impl<'a> ElementRef<'a> {
             country: party.read_validated_text(
                 "PstlAdr/Ctry",
                 "is not a country code",
-                &values::is_country,
+                &values::is_country_code,
             )?,
             address: lines.map(|line| line.text_content().to_owned()).collect(),
         })
@@ -167,7 +169,7 @@ impl<'a> ElementRef<'a> {
     /// Reads the first reason that has a code.
     pub(super) fn read_reason(self, name: &'a str) -> ReadResult<Option<Reason>> {
         for reason in self.children_named(name) {
-            if let Some(code) = reason.any_id(&["Rsn/Cd", "Rsn/Prtry"])? {
+            if let Some(code) = reason.read_first_id(&["Rsn/Cd", "Rsn/Prtry"])? {
                 return Ok(Some(Reason { code, text: reason.join_child_texts("AddtlInf") }));
             }
         }
@@ -175,7 +177,7 @@ impl<'a> ElementRef<'a> {
     }
 
     /// Reads a reference to a whole message.
-    pub(super) fn original_group(self) -> ReadResult<OriginalReference> {
+    pub(super) fn read_original_group(self) -> ReadResult<OriginalReference> {
         Ok(OriginalReference {
             message_id: self.id("OrgnlMsgId")?,
             message_name: self.id("OrgnlMsgNmId")?,
@@ -188,14 +190,17 @@ impl<'a> ElementRef<'a> {
         self,
         group: Option<ElementRef<'a>>,
     ) -> ReadResult<OriginalReference> {
-        let group =
-            self.optional_element("OrgnlGrpInf")?.or(group).map(ElementRef::original_group).transpose()?;
+        let group = self
+            .optional_element("OrgnlGrpInf")?
+            .or(group)
+            .map(ElementRef::read_original_group)
+            .transpose()?;
         let instruction_id = self.read_text("OrgnlInstrId", ID_LENGTH_MAX)?;
         let end_to_end_id = self.read_text("OrgnlEndToEndId", ID_LENGTH_MAX)?;
         let uetr = self.read_uetr("OrgnlUETR")?;
         Ok(OriginalReference {
             transaction_id: self.read_text("OrgnlTxId", ID_LENGTH_MAX)?.or_else(|| {
-                substitute_id(uetr.as_deref(), instruction_id.as_deref(), end_to_end_id.as_deref())
+                fallback_transaction_id(uetr.as_deref(), instruction_id.as_deref(), end_to_end_id.as_deref())
             }),
             instruction_id,
             end_to_end_id,
@@ -213,7 +218,7 @@ impl<'a> ElementRef<'a> {
 }
 
 /// Returns the id of a transaction that has no `TxId`.
-pub(super) fn substitute_id(
+pub(super) fn fallback_transaction_id(
     uetr: Option<&str>,
     instruction: Option<&str>,
     end_to_end: Option<&str>,

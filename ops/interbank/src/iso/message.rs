@@ -45,24 +45,24 @@ pub enum IsoMessageBody {
 
 impl IsoMessageBody {
     /// Returns the message type.
-    pub fn kind(&self) -> IsoKind {
+    pub fn kind(&self) -> IsoMessageKind {
         match self {
-            Self::Transfers(_) => IsoKind::Transfer,
-            Self::Statuses(_) => IsoKind::Status,
-            Self::Returns(_) => IsoKind::Return,
-            Self::StatusRequests(_) => IsoKind::StatusRequest,
-            Self::Recalls(_) => IsoKind::Recall,
-            Self::Resolutions(_) => IsoKind::Resolution,
-            Self::Statements(_) => IsoKind::Statement,
-            Self::Notifications(_) => IsoKind::Notification,
-            Self::Rejection(_) => IsoKind::Rejection,
+            Self::Transfers(_) => IsoMessageKind::Transfer,
+            Self::Statuses(_) => IsoMessageKind::Status,
+            Self::Returns(_) => IsoMessageKind::Return,
+            Self::StatusRequests(_) => IsoMessageKind::StatusRequest,
+            Self::Recalls(_) => IsoMessageKind::Recall,
+            Self::Resolutions(_) => IsoMessageKind::Resolution,
+            Self::Statements(_) => IsoMessageKind::Statement,
+            Self::Notifications(_) => IsoMessageKind::Notification,
+            Self::Rejection(_) => IsoMessageKind::Rejection,
         }
     }
 }
 
 /// A message type, without its version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum IsoKind {
+pub enum IsoMessageKind {
     /// pacs.008.
     Transfer,
     /// pacs.002.
@@ -83,7 +83,7 @@ pub enum IsoKind {
     Rejection,
 }
 
-impl IsoKind {
+impl IsoMessageKind {
     /// All message types.
     pub const ALL: [Self; 9] = [
         Self::Transfer,

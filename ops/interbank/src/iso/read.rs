@@ -1,11 +1,11 @@
 //! Finds the message in a document or envelope, and converts it to a [`IsoMessage`].
 
 use super::error::{ReadError, ReadErrorKind};
-use super::fields::{ID_LENGTH_MAX, ReadResult, substitute_id};
+use super::fields::{ID_LENGTH_MAX, ReadResult, fallback_transaction_id};
 use super::message::{
-    CreditTransfer, IsoKind, IsoMessage, IsoMessageBody, MessageRejection, PaymentReturn, RecallOutcome,
-    RecallRequest, RecallResolution, SettlementEntry, SettlementStatement, StatementBalance, StatusCode,
-    StatusRequest, TransactionStatus,
+    CreditTransfer, IsoMessage, IsoMessageBody, IsoMessageKind, MessageRejection, PaymentReturn,
+    RecallOutcome, RecallRequest, RecallResolution, SettlementEntry, SettlementStatement, StatementBalance,
+    StatusCode, StatusRequest, TransactionStatus,
 };
 use super::reason::{self, Reason};
 use super::tree::{ElementRef, XmlTree};
@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 
 /// How much of an oversized message is searched for its id.
-const PREFIX_BYTES: usize = 8 << 10;
+const ID_SEARCH_PREFIX_BYTES: usize = 8 << 10;
 
 const NAMESPACE_PREFIX: &str = "urn:iso:std:iso:20022:tech:xsd:";
 
@@ -37,18 +37,18 @@ impl Default for IsoLimits {
 /// Reads a message in any supported version. It may be a bare `Document`, or be wrapped in any envelope with or
 /// without a business application header.
 pub fn read(bytes: &[u8], limits: &IsoLimits) -> Result<IsoMessage, ReadError> {
-    read_versions(bytes, limits, &|kind, name| kind.supported_versions().contains(&name))
+    read_supported_message(bytes, limits, &|kind, name| kind.supported_versions().contains(&name))
 }
 
 /// Reads a message whose type and full name satisfy `is_supported`.
-pub(crate) fn read_versions(
+pub(crate) fn read_supported_message(
     bytes: &[u8],
     limits: &IsoLimits,
-    is_supported: &dyn Fn(IsoKind, &str) -> bool,
+    is_supported: &dyn Fn(IsoMessageKind, &str) -> bool,
 ) -> Result<IsoMessage, ReadError> {
     let limit = limits.message_bytes_max.min(i32::MAX as usize);
     let is_oversized = bytes.len() > limit;
-    let bytes = if is_oversized { bytes.get(..PREFIX_BYTES).unwrap_or(bytes) } else { bytes };
+    let bytes = if is_oversized { bytes.get(..ID_SEARCH_PREFIX_BYTES).unwrap_or(bytes) } else { bytes };
     let (tree, parsed) = XmlTree::parse(bytes);
     let parts = tree.outermost_matching(|name| name == "AppHdr" || kind_of_root(name).is_some());
     let (headers, roots): (Vec<ElementRef<'_>>, Vec<ElementRef<'_>>) =
@@ -61,7 +61,7 @@ pub(crate) fn read_versions(
     let name = root
         .and_then(|root| root.resolve_namespace(bytes))
         .and_then(|namespace| namespace.strip_prefix(NAMESPACE_PREFIX).map(str::to_owned))
-        .filter(|name| values::is_text(name, ID_LENGTH_MAX));
+        .filter(|name| values::is_valid_xml_text(name, ID_LENGTH_MAX));
 
     let convert = || {
         if is_oversized {
@@ -78,40 +78,41 @@ pub(crate) fn read_versions(
     convert().map_err(|kind| {
         let ids = tree.outermost_matching(|name| matches!(name, "MsgId" | "Assgnmt" | "BizMsgIdr"));
         let ids = ids.into_iter().map(|node| node.find_by_path("Id").unwrap_or(node).text_content());
-        let message_id = ids.take(2).find(|id| values::is_text(id, ID_LENGTH_MAX)).map(str::to_owned);
+        let message_id =
+            ids.take(2).find(|id| values::is_valid_xml_text(id, ID_LENGTH_MAX)).map(str::to_owned);
         ReadError { kind, message_id, message_name: name.clone() }
     })
 }
 
-fn kind_of_root(name: &str) -> Option<IsoKind> {
-    IsoKind::ALL.into_iter().find(|kind| kind.root_element_name() == name)
+fn kind_of_root(name: &str) -> Option<IsoMessageKind> {
+    IsoMessageKind::ALL.into_iter().find(|kind| kind.root_element_name() == name)
 }
 
 fn read_message(
-    kind: IsoKind,
+    kind: IsoMessageKind,
     root: ElementRef<'_>,
     header: Option<ElementRef<'_>>,
     limits: &IsoLimits,
 ) -> ReadResult<IsoMessage> {
     let (id, created, mut from, mut to) = match kind {
-        IsoKind::Rejection => {
+        IsoMessageKind::Rejection => {
             let id = header.and_then(|header| header.id("BizMsgIdr").ok());
             let created = root.read_timestamp("Rsn/RjctnDtTm")?.unwrap_or(Timestamp::UNIX_EPOCH);
             (id.unwrap_or(root.id("RltdRef/Ref")?), created, Agent::Unknown, Agent::Unknown)
         }
-        IsoKind::Recall | IsoKind::Resolution => {
+        IsoMessageKind::Recall | IsoMessageKind::Resolution => {
             let case = root.required_element("Assgnmt")?;
             case.required_element("Assgnr")?;
             case.required_element("Assgne")?;
             let created = case.require_present("CreDtTm", case.read_timestamp("CreDtTm")?)?;
             (case.id("Id")?, created, case.read_agent("Assgnr/Agt")?, case.read_agent("Assgne/Agt")?)
         }
-        IsoKind::Transfer
-        | IsoKind::Status
-        | IsoKind::Return
-        | IsoKind::StatusRequest
-        | IsoKind::Statement
-        | IsoKind::Notification => {
+        IsoMessageKind::Transfer
+        | IsoMessageKind::Status
+        | IsoMessageKind::Return
+        | IsoMessageKind::StatusRequest
+        | IsoMessageKind::Statement
+        | IsoMessageKind::Notification => {
             let group = root.required_element("GrpHdr")?;
             let first =
                 ["CdtTrfTxInf", "TxInfAndSts", "TxInf"].into_iter().find_map(|name| root.find_by_path(name));
@@ -132,15 +133,15 @@ fn read_message(
         }
     }
     let body = match kind {
-        IsoKind::Transfer => IsoMessageBody::Transfers(read_transfers(root, limits)?),
-        IsoKind::Status => IsoMessageBody::Statuses(read_statuses(root)?),
-        IsoKind::Return => IsoMessageBody::Returns(read_returns(root, &id, limits)?),
-        IsoKind::StatusRequest => IsoMessageBody::StatusRequests(status_requests(root, &id)?),
-        IsoKind::Recall => IsoMessageBody::Recalls(read_recalls(root, &id)?),
-        IsoKind::Resolution => IsoMessageBody::Resolutions(read_resolutions(root, &id)?),
-        IsoKind::Statement => IsoMessageBody::Statements(read_statements(root, "Stmt")?),
-        IsoKind::Notification => IsoMessageBody::Notifications(read_statements(root, "Ntfctn")?),
-        IsoKind::Rejection => IsoMessageBody::Rejection(MessageRejection {
+        IsoMessageKind::Transfer => IsoMessageBody::Transfers(read_transfers(root, limits)?),
+        IsoMessageKind::Status => IsoMessageBody::Statuses(read_statuses(root)?),
+        IsoMessageKind::Return => IsoMessageBody::Returns(read_returns(root, &id, limits)?),
+        IsoMessageKind::StatusRequest => IsoMessageBody::StatusRequests(read_status_requests(root, &id)?),
+        IsoMessageKind::Recall => IsoMessageBody::Recalls(read_recalls(root, &id)?),
+        IsoMessageKind::Resolution => IsoMessageBody::Resolutions(read_resolutions(root, &id)?),
+        IsoMessageKind::Statement => IsoMessageBody::Statements(read_statements(root, "Stmt")?),
+        IsoMessageKind::Notification => IsoMessageBody::Notifications(read_statements(root, "Ntfctn")?),
+        IsoMessageKind::Rejection => IsoMessageBody::Rejection(MessageRejection {
             reference: root.id("RltdRef/Ref")?,
             reason: Reason { code: root.id("Rsn/RjctgPtyRsn")?, text: root.read_text("Rsn/RsnDesc", 350)? },
         }),
@@ -184,9 +185,9 @@ fn read_transfers(root: ElementRef<'_>, limits: &IsoLimits) -> ReadResult<Vec<Cr
         let (instruction_id, end_to_end_id) =
             (ids.read_text("InstrId", ID_LENGTH_MAX)?, ids.id("EndToEndId")?);
         let uetr = ids.read_uetr("UETR")?;
-        let transaction_id = ids
-            .read_text("TxId", ID_LENGTH_MAX)?
-            .or_else(|| substitute_id(uetr.as_deref(), instruction_id.as_deref(), Some(&end_to_end_id)));
+        let transaction_id = ids.read_text("TxId", ID_LENGTH_MAX)?.or_else(|| {
+            fallback_transaction_id(uetr.as_deref(), instruction_id.as_deref(), Some(&end_to_end_id))
+        });
         let remittance = node.optional_element("RmtInf")?;
         let mut structured = remittance.into_iter().flat_map(|remittance| remittance.children_named("Strd"));
         transfers.push(CreditTransfer {
@@ -199,7 +200,7 @@ fn read_transfers(root: ElementRef<'_>, limits: &IsoLimits) -> ReadResult<Vec<Cr
             accepted: node.read_timestamp("AccptncDtTm")?,
             debtor: node.read_party(["Dbtr", "DbtrAcct", "DbtrAgt"])?,
             creditor: node.read_party(["Cdtr", "CdtrAcct", "CdtrAgt"])?,
-            purpose: node.any_id(&["Purp/Cd", "Purp/Prtry"])?,
+            purpose: node.read_first_id(&["Purp/Cd", "Purp/Prtry"])?,
             remittance: remittance.and_then(|remittance| remittance.join_child_texts("Ustrd")),
             creditor_reference: structured
                 .find_map(|part| part.read_text("CdtrRefInf/Ref", ID_LENGTH_MAX).transpose())
@@ -230,7 +231,7 @@ fn read_returns(
             original: node.read_original_reference(group)?,
             amount: node.require_present("RtrdIntrBkSttlmAmt", node.read_amount("RtrdIntrBkSttlmAmt")?)?,
             settlement_date: node.read_date("IntrBkSttlmDt")?.or(date),
-            reason: reason.unwrap_or_else(|| Reason::new(reason::NOT_SPECIFIED)),
+            reason: reason.unwrap_or_else(|| Reason::new(reason::REASON_NOT_SPECIFIED)),
         });
     }
     let amounts: Vec<&CurrencyAmount> = returns.iter().map(|item| &item.amount).collect();
@@ -250,7 +251,7 @@ fn read_statuses(root: ElementRef<'_>) -> ReadResult<Vec<TransactionStatus>> {
     let mut group_statuses = Vec::new();
     let mut by_id = std::collections::HashMap::new();
     for (index, group) in groups.iter().enumerate() {
-        let original = group.original_group()?;
+        let original = group.read_original_group()?;
         by_id.insert(original.message_id.clone(), index);
         group_statuses.push(group.read_text("GrpSts", 4)?.map(|code| (original, code)));
     }
@@ -273,7 +274,7 @@ fn read_statuses(root: ElementRef<'_>) -> ReadResult<Vec<TransactionStatus>> {
             original,
             code,
             reason,
-            settlement_date: node.date_choice("FctvIntrBkSttlmDt")?,
+            settlement_date: node.read_date_or_timestamp("FctvIntrBkSttlmDt")?,
         });
     }
     for ((status, reason), is_listed) in group_statuses.into_iter().zip(group_reasons).zip(is_listed) {
@@ -289,7 +290,7 @@ fn read_statuses(root: ElementRef<'_>) -> ReadResult<Vec<TransactionStatus>> {
     Ok(statuses)
 }
 
-fn status_requests(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<StatusRequest>> {
+fn read_status_requests(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<StatusRequest>> {
     let groups: Vec<ElementRef<'_>> = root.children_named("OrgnlGrpInf").collect();
     let mut requests = Vec::new();
     for node in root.children_named("TxInf") {
@@ -298,7 +299,8 @@ fn status_requests(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<Sta
     }
     if requests.is_empty() {
         for group in groups {
-            requests.push(StatusRequest { id: message_id.to_owned(), original: group.original_group()? });
+            requests
+                .push(StatusRequest { id: message_id.to_owned(), original: group.read_original_group()? });
         }
     }
     Ok(requests)
@@ -314,9 +316,9 @@ fn read_recalls(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<Recall
         for node in underlying.children_named("TxInf").chain(whole) {
             let reason = node.read_reason("CxlRsnInf")?.or_else(|| group_reason.clone());
             recalls.push(RecallRequest {
-                id: node.any_id(&["CxlId", "GrpCxlId", "Case/Id"])?.unwrap_or_else(|| case.clone()),
+                id: node.read_first_id(&["CxlId", "GrpCxlId", "Case/Id"])?.unwrap_or_else(|| case.clone()),
                 original: node.read_original_reference(group)?,
-                reason: reason.unwrap_or_else(|| Reason::new(reason::NOT_SPECIFIED)),
+                reason: reason.unwrap_or_else(|| Reason::new(reason::REASON_NOT_SPECIFIED)),
             });
         }
     }
@@ -335,7 +337,7 @@ fn read_resolutions(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<Re
             .or_else(|| case.clone());
         let whole = group.filter(|_| details.find_by_path("TxInfAndSts").is_none());
         for node in details.children_named("TxInfAndSts").chain(whole) {
-            let code = node.any_id(&["TxCxlSts", "GrpCxlSts"])?;
+            let code = node.read_first_id(&["TxCxlSts", "GrpCxlSts"])?;
             resolutions.push(RecallResolution {
                 id: node.read_text("CxlStsId", ID_LENGTH_MAX)?.unwrap_or_else(|| message_id.to_owned()),
                 recall_id: node.read_text("RslvdCase/Id", ID_LENGTH_MAX)?.or_else(|| group_case.clone()),
@@ -357,7 +359,7 @@ fn read_statements<'a>(root: ElementRef<'a>, name: &'a str) -> ReadResult<Vec<Se
     for node in root.children_named(name) {
         let mut entries = Vec::new();
         for entry in node.children_named("Ntry") {
-            entries.append(&mut split_entry(entry)?);
+            entries.append(&mut read_entry_transactions(entry)?);
         }
         statements.push(SettlementStatement {
             id: node.id("Id")?,
@@ -378,19 +380,19 @@ fn read_balance(statement: ElementRef<'_>, codes: &[&str]) -> ReadResult<Option<
     let Some(node) = statement.children_named("Bal").find(has_code) else { return Ok(None) };
     Ok(Some(StatementBalance {
         amount: node.require_present("Amt", node.read_amount("Amt")?)?,
-        is_credit: node.require_present("CdtDbtInd", node.is_credit()?)?,
-        date: node.require_present("Dt", node.date_choice("Dt")?)?,
+        is_credit: node.require_present("CdtDbtInd", node.read_credit_indicator()?)?,
+        date: node.require_present("Dt", node.read_date_or_timestamp("Dt")?)?,
     }))
 }
 
 /// Returns one entry for each transaction. If the details do not add up to the booked amount, the entry is
 /// returned whole and without references, so that reconciliation reports it.
-fn split_entry(node: ElementRef<'_>) -> ReadResult<Vec<SettlementEntry>> {
+fn read_entry_transactions(node: ElementRef<'_>) -> ReadResult<Vec<SettlementEntry>> {
     let whole = SettlementEntry {
         amount: node.require_present("Amt", node.read_amount("Amt")?)?,
-        is_credit: node.require_present("CdtDbtInd", node.is_credit()?)?,
+        is_credit: node.require_present("CdtDbtInd", node.read_credit_indicator()?)?,
         is_booked: node.required_element("Sts")?.read_text("Cd", 4)?.is_some_and(|code| code == "BOOK"),
-        booking_date: node.date_choice("BookgDt")?,
+        booking_date: node.read_date_or_timestamp("BookgDt")?,
         message_id: node.read_text("AddtlInfInd/MsgId", ID_LENGTH_MAX)?,
         message_name: node.read_text("AddtlInfInd/MsgNmId", ID_LENGTH_MAX)?,
         ..SettlementEntry::default()
@@ -404,16 +406,16 @@ fn split_entry(node: ElementRef<'_>) -> ReadResult<Vec<SettlementEntry>> {
         let end_to_end_id = detail.read_text("Refs/EndToEndId", ID_LENGTH_MAX)?;
         let mut part = SettlementEntry {
             message_id: detail.read_text("Refs/MsgId", ID_LENGTH_MAX)?.or_else(|| whole.message_id.clone()),
-            transaction_id: detail
-                .read_text("Refs/TxId", ID_LENGTH_MAX)?
-                .or_else(|| substitute_id(uetr.as_deref(), instruction.as_deref(), end_to_end_id.as_deref())),
+            transaction_id: detail.read_text("Refs/TxId", ID_LENGTH_MAX)?.or_else(|| {
+                fallback_transaction_id(uetr.as_deref(), instruction.as_deref(), end_to_end_id.as_deref())
+            }),
             end_to_end_id,
             ..whole.clone()
         };
         if details.len() > 1 {
             part.amount =
                 detail.read_amount("Amt")?.or(detail.read_amount("AmtDtls/TxAmt/Amt")?).unwrap_or_default();
-            part.is_credit = detail.is_credit()?.unwrap_or(whole.is_credit);
+            part.is_credit = detail.read_credit_indicator()?.unwrap_or(whole.is_credit);
         }
         parts.push(part);
     }

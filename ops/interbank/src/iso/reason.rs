@@ -25,7 +25,7 @@ pub const DUPLICATE_TRANSACTION: &str = "AM05";
 /// The amount is not the expected one.
 pub const WRONG_AMOUNT: &str = "AM09";
 /// The amount exceeds the settlement limit.
-pub const SETTLEMENT_LIMIT: &str = "AM23";
+pub const SETTLEMENT_LIMIT_EXCEEDED: &str = "AM23";
 /// The payment was already returned.
 pub const ALREADY_RETURNED: &str = "ARDT";
 /// The customer requested the recall, or declined it.
@@ -37,11 +37,11 @@ pub const FOLLOWING_RECALL: &str = "FOCR";
 /// The recall is rejected for legal reasons.
 pub const LEGAL_DECISION: &str = "LEGL";
 /// The bank gives no reason.
-pub const NOT_SPECIFIED: &str = "MS03";
+pub const REASON_NOT_SPECIFIED: &str = "MS03";
 /// The customer did not respond to the recall.
-pub const NO_ANSWER: &str = "NOAS";
+pub const NO_CUSTOMER_RESPONSE: &str = "NOAS";
 /// The original transaction was never received.
-pub const NOT_RECEIVED: &str = "NOOR";
+pub const ORIGINAL_NOT_RECEIVED: &str = "NOOR";
 /// A bank identifier is invalid.
 pub const INCORRECT_BANK: &str = "RC01";
 /// The debtor's account is missing or invalid.

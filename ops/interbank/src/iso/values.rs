@@ -4,7 +4,7 @@ use fen_terms::Currency;
 use std::fmt;
 
 /// The schemas allow 18 digits in an amount.
-pub(super) const MINOR_MAX: u128 = 999_999_999_999_999_999;
+pub(super) const AMOUNT_MINOR_UNITS_MAX: u128 = 999_999_999_999_999_999;
 
 /// Returns the number of decimals of an ISO 4217 currency, or 2 if the code is unknown.
 pub fn currency_decimals(currency: &str) -> u8 {
@@ -32,9 +32,10 @@ impl CurrencyAmount {
         }
         let fraction = fraction.chars().chain(std::iter::repeat('0')).take(decimals);
         let minor = whole.chars().chain(fraction).try_fold(0_u128, |minor, digit| {
-            Some(minor * 10 + u128::from(digit.to_digit(10)?)).filter(|minor| *minor <= MINOR_MAX)
+            Some(minor * 10 + u128::from(digit.to_digit(10)?))
+                .filter(|minor| *minor <= AMOUNT_MINOR_UNITS_MAX)
         })?;
-        is_currency(currency).then(|| Self { minor, currency: currency.to_owned() })
+        is_currency_code(currency).then(|| Self { minor, currency: currency.to_owned() })
     }
 
     /// Returns the amount in major units with all the currency's decimals, such as `12.30`.
@@ -125,15 +126,15 @@ pub(super) fn is_xml_char(character: char) -> bool {
 }
 
 /// Returns whether the text has 1 to `length_max` characters, all of which XML allows.
-pub(crate) fn is_text(text: &str, length_max: usize) -> bool {
+pub(crate) fn is_valid_xml_text(text: &str, length_max: usize) -> bool {
     !text.is_empty() && text.chars().count() <= length_max && text.chars().all(is_xml_char)
 }
 
-pub(super) fn is_currency(text: &str) -> bool {
+pub(super) fn is_currency_code(text: &str) -> bool {
     text.len() == 3 && text.bytes().all(|byte| byte.is_ascii_uppercase())
 }
 
-pub(super) fn is_country(text: &str) -> bool {
+pub(super) fn is_country_code(text: &str) -> bool {
     text.len() == 2 && text.bytes().all(|byte| byte.is_ascii_uppercase())
 }
 

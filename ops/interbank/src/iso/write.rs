@@ -2,8 +2,9 @@
 
 use super::error::WriteError;
 use super::message::{
-    CreditTransfer, IsoKind, IsoMessage, IsoMessageBody, OriginalReference, PaymentReturn, RecallOutcome,
-    RecallRequest, RecallResolution, SettlementEntry, SettlementStatement, StatusRequest, TransactionStatus,
+    CreditTransfer, IsoMessage, IsoMessageBody, IsoMessageKind, OriginalReference, PaymentReturn,
+    RecallOutcome, RecallRequest, RecallResolution, SettlementEntry, SettlementStatement, StatusRequest,
+    TransactionStatus,
 };
 use super::values::{self, AccountNumber, CurrencyAmount, Party};
 use super::writer::{ElementWriter, ID_LENGTH_MAX};
@@ -27,7 +28,7 @@ pub struct WireFormat {
 
 impl WireFormat {
     /// Returns the full name of a message type, such as `pacs.008.001.08`.
-    pub fn message_name(&self, kind: IsoKind) -> &'static str {
+    pub fn message_name(&self, kind: IsoMessageKind) -> &'static str {
         let supported = kind.supported_versions();
         supported
             .iter()
@@ -57,7 +58,7 @@ pub fn write(message: &IsoMessage, format: &WireFormat) -> Result<Vec<u8>, Write
         IsoMessageBody::Transfers(transfers) => document.write_transfers(transfers),
         IsoMessageBody::Statuses(statuses) => document.write_statuses(statuses),
         IsoMessageBody::Returns(returns) => document.write_returns(returns),
-        IsoMessageBody::StatusRequests(requests) => document.status_requests(requests),
+        IsoMessageBody::StatusRequests(requests) => document.write_status_requests(requests),
         IsoMessageBody::Recalls(recalls) => document.write_recalls(recalls),
         IsoMessageBody::Resolutions(resolutions) => document.write_resolutions(resolutions),
         IsoMessageBody::Statements(statements) => document.write_statements("Stmt", statements),
@@ -89,13 +90,13 @@ impl DocumentWriter<'_> {
     }
 
     fn close_group_header(&mut self) {
-        self.xml.known_agent("InstgAgt", &self.message.from);
-        self.xml.known_agent("InstdAgt", &self.message.to);
+        self.xml.write_agent_if_known("InstgAgt", &self.message.from);
+        self.xml.write_agent_if_known("InstdAgt", &self.message.to);
         self.xml.close();
     }
 
     /// Writes the group header of a message that moves money.
-    fn settlement_header(&mut self, total_name: &'static str, amounts: &[&CurrencyAmount]) {
+    fn write_settlement_header(&mut self, total_name: &'static str, amounts: &[&CurrencyAmount]) {
         self.open_group_header(amounts.len());
         self.xml.write_text("NbOfTxs", &amounts.len().to_string(), 15);
         let currency = amounts.first().map(|amount| amount.currency.clone()).unwrap_or_default();
@@ -127,7 +128,7 @@ impl DocumentWriter<'_> {
 
     fn write_transfers(&mut self, transfers: &[CreditTransfer]) {
         let amounts: Vec<&CurrencyAmount> = transfers.iter().map(|transfer| &transfer.amount).collect();
-        self.settlement_header("TtlIntrBkSttlmAmt", &amounts);
+        self.write_settlement_header("TtlIntrBkSttlmAmt", &amounts);
         for transfer in transfers {
             write_transfer(&mut self.xml, transfer, self.format);
         }
@@ -139,49 +140,49 @@ impl DocumentWriter<'_> {
         let xml = &mut self.xml;
         for status in statuses.iter().filter(|status| status.original.transaction_id.is_none()) {
             xml.open("OrgnlGrpInfAndSts");
-            original_message(xml, &status.original);
+            write_original_message(xml, &status.original);
             xml.write_text("GrpSts", status.code.as_str(), 4);
             xml.write_reason("StsRsnInf", status.reason.as_ref());
             xml.close();
         }
         for status in statuses.iter().filter(|status| status.original.transaction_id.is_some()) {
             xml.open("TxInfAndSts");
-            original_ids(xml, &status.original);
+            write_original_ids(xml, &status.original);
             xml.write_text("TxSts", status.code.as_str(), 4);
             xml.write_reason("StsRsnInf", status.reason.as_ref());
             xml.write_date("FctvIntrBkSttlmDt/Dt", status.settlement_date);
-            original_reference(xml, &status.original);
+            write_original_reference(xml, &status.original);
             xml.close();
         }
     }
 
     fn write_returns(&mut self, returns: &[PaymentReturn]) {
         let amounts: Vec<&CurrencyAmount> = returns.iter().map(|item| &item.amount).collect();
-        self.settlement_header("TtlRtrdIntrBkSttlmAmt", &amounts);
+        self.write_settlement_header("TtlRtrdIntrBkSttlmAmt", &amounts);
         let xml = &mut self.xml;
         for item in returns {
             xml.open("TxInf");
             xml.write_text("RtrId", &item.id, ID_LENGTH_MAX);
-            original_ids(xml, &item.original);
-            original_settlement(xml, &item.original);
+            write_original_ids(xml, &item.original);
+            write_original_settlement(xml, &item.original);
             xml.write_amount("RtrdIntrBkSttlmAmt", &item.amount);
             xml.write_date("IntrBkSttlmDt", item.settlement_date);
             xml.write_text("ChrgBr", "SLEV", 4);
             xml.write_reason("RtrRsnInf", Some(&item.reason));
-            xml.known_agent("OrgnlTxRef/DbtrAgt", &item.original.debtor_agent);
+            xml.write_agent_if_known("OrgnlTxRef/DbtrAgt", &item.original.debtor_agent);
             xml.close();
         }
     }
 
-    fn status_requests(&mut self, requests: &[StatusRequest]) {
+    fn write_status_requests(&mut self, requests: &[StatusRequest]) {
         self.open_group_header(requests.len());
         self.close_group_header();
         let xml = &mut self.xml;
         for request in requests {
             xml.open("TxInf");
             xml.write_text("StsReqId", &request.id, ID_LENGTH_MAX);
-            original_ids(xml, &request.original);
-            original_reference(xml, &request.original);
+            write_original_ids(xml, &request.original);
+            write_original_reference(xml, &request.original);
             xml.close();
         }
     }
@@ -193,10 +194,10 @@ impl DocumentWriter<'_> {
         for recall in recalls {
             xml.open("TxInf");
             xml.write_text("CxlId", &recall.id, ID_LENGTH_MAX);
-            original_ids(xml, &recall.original);
-            original_settlement(xml, &recall.original);
+            write_original_ids(xml, &recall.original);
+            write_original_settlement(xml, &recall.original);
             xml.write_reason("CxlRsnInf", Some(&recall.reason));
-            xml.known_agent("OrgnlTxRef/DbtrAgt", &recall.original.debtor_agent);
+            xml.write_agent_if_known("OrgnlTxRef/DbtrAgt", &recall.original.debtor_agent);
             xml.close();
         }
     }
@@ -225,7 +226,7 @@ impl DocumentWriter<'_> {
                 xml.write_agent("Cretr/Agt", &resolution.original.debtor_agent);
                 xml.close();
             }
-            original_ids(xml, &resolution.original);
+            write_original_ids(xml, &resolution.original);
             let code = match resolution.outcome {
                 RecallOutcome::Accepted => "ACCR",
                 RecallOutcome::Pending => "PDCR",
@@ -233,14 +234,14 @@ impl DocumentWriter<'_> {
             };
             xml.write_text("TxCxlSts", code, 4);
             xml.write_reason("CxlStsRsnInf", resolution.reason.as_ref());
-            original_reference(xml, &resolution.original);
+            write_original_reference(xml, &resolution.original);
             xml.close();
         }
     }
 
     fn write_statements(&mut self, name: &'static str, statements: &[SettlementStatement]) {
         self.open_group_header(statements.len());
-        let has_balances = self.message.body.kind() == IsoKind::Statement;
+        let has_balances = self.message.body.kind() == IsoMessageKind::Statement;
         let xml = &mut self.xml;
         xml.close();
         for statement in statements {
@@ -257,7 +258,7 @@ impl DocumentWriter<'_> {
                 let Some(balance) = balance else { continue };
                 xml.open("Bal");
                 xml.write_text("Tp/CdOrPrtry/Cd", code, 4);
-                signed_amount(xml, &balance.amount, balance.is_credit);
+                write_signed_amount(xml, &balance.amount, balance.is_credit);
                 xml.write_date("Dt/Dt", Some(balance.date));
                 xml.close();
             }
@@ -321,7 +322,7 @@ fn write_party(xml: &mut ElementWriter, name: &'static str, party: &Party) {
     xml.write_optional_text("Nm", party.name.as_deref(), 140);
     if party.country.is_some() || !party.address.is_empty() {
         xml.open("PstlAdr");
-        xml.write_validated_text("Ctry", party.country.as_deref(), values::is_country);
+        xml.write_validated_text("Ctry", party.country.as_deref(), values::is_country_code);
         xml.record_error_unless(party.address.len() <= 7, "AdrLine", "is repeated more than 7 times");
         for line in &party.address {
             xml.write_text("AdrLine", line, 70);
@@ -333,7 +334,7 @@ fn write_party(xml: &mut ElementWriter, name: &'static str, party: &Party) {
 
 fn write_entry(xml: &mut ElementWriter, entry: &SettlementEntry) {
     xml.open("Ntry");
-    signed_amount(xml, &entry.amount, entry.is_credit);
+    write_signed_amount(xml, &entry.amount, entry.is_credit);
     xml.write_text("Sts/Cd", if entry.is_booked { "BOOK" } else { "PDNG" }, 4);
     xml.write_date("BookgDt/Dt", entry.booking_date);
     xml.open("BkTxCd/Domn");
@@ -352,20 +353,20 @@ fn write_entry(xml: &mut ElementWriter, entry: &SettlementEntry) {
     xml.close();
 }
 
-fn signed_amount(xml: &mut ElementWriter, amount: &CurrencyAmount, is_credit: bool) {
+fn write_signed_amount(xml: &mut ElementWriter, amount: &CurrencyAmount, is_credit: bool) {
     xml.write_amount("Amt", amount);
     xml.write_text("CdtDbtInd", if is_credit { "CRDT" } else { "DBIT" }, 4);
 }
 
-fn original_message(xml: &mut ElementWriter, original: &OriginalReference) {
+fn write_original_message(xml: &mut ElementWriter, original: &OriginalReference) {
     xml.write_text("OrgnlMsgId", &original.message_id, ID_LENGTH_MAX);
     xml.write_text("OrgnlMsgNmId", &original.message_name, ID_LENGTH_MAX);
 }
 
-fn original_ids(xml: &mut ElementWriter, original: &OriginalReference) {
+fn write_original_ids(xml: &mut ElementWriter, original: &OriginalReference) {
     if !original.message_id.is_empty() {
         xml.open("OrgnlGrpInf");
-        original_message(xml, original);
+        write_original_message(xml, original);
         xml.close();
     }
     xml.write_optional_text("OrgnlInstrId", original.instruction_id.as_deref(), ID_LENGTH_MAX);
@@ -375,19 +376,19 @@ fn original_ids(xml: &mut ElementWriter, original: &OriginalReference) {
 }
 
 /// Writes the original amount and date in the message types that have their own elements for them.
-fn original_settlement(xml: &mut ElementWriter, original: &OriginalReference) {
+fn write_original_settlement(xml: &mut ElementWriter, original: &OriginalReference) {
     if let Some(amount) = &original.amount {
         xml.write_amount("OrgnlIntrBkSttlmAmt", amount);
     }
     xml.write_date("OrgnlIntrBkSttlmDt", original.settlement_date);
 }
 
-fn original_reference(xml: &mut ElementWriter, original: &OriginalReference) {
+fn write_original_reference(xml: &mut ElementWriter, original: &OriginalReference) {
     xml.open("OrgnlTxRef");
     if let Some(amount) = &original.amount {
         xml.write_amount("IntrBkSttlmAmt", amount);
     }
     xml.write_date("IntrBkSttlmDt", original.settlement_date);
-    xml.known_agent("DbtrAgt", &original.debtor_agent);
+    xml.write_agent_if_known("DbtrAgt", &original.debtor_agent);
     xml.close();
 }

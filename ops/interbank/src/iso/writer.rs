@@ -2,7 +2,7 @@
 
 use super::error::WriteError;
 use super::reason::Reason;
-use super::values::{self, AccountNumber, Agent, CurrencyAmount, MINOR_MAX};
+use super::values::{self, AMOUNT_MINOR_UNITS_MAX, AccountNumber, Agent, CurrencyAmount};
 use jiff::Timestamp;
 use jiff::civil::Date;
 
@@ -65,7 +65,7 @@ impl ElementWriter {
 
     pub(super) fn write_text(&mut self, path: &'static str, text: &str, length_max: usize) {
         self.record_error_unless(
-            values::is_text(text, length_max),
+            values::is_valid_xml_text(text, length_max),
             path,
             "is empty, too long or has a control character",
         );
@@ -120,8 +120,8 @@ impl ElementWriter {
     }
 
     pub(super) fn write_amount(&mut self, name: &'static str, money: &CurrencyAmount) {
-        self.record_error_unless(values::is_currency(&money.currency), name, "has an invalid currency");
-        self.record_error_unless(money.minor <= MINOR_MAX, name, "has more than 18 digits");
+        self.record_error_unless(values::is_currency_code(&money.currency), name, "has an invalid currency");
+        self.record_error_unless(money.minor <= AMOUNT_MINOR_UNITS_MAX, name, "has more than 18 digits");
         self.out.extend([
             "<",
             name,
@@ -164,7 +164,7 @@ impl ElementWriter {
         self.close();
     }
 
-    pub(super) fn known_agent(&mut self, path: &'static str, agent: &Agent) {
+    pub(super) fn write_agent_if_known(&mut self, path: &'static str, agent: &Agent) {
         if *agent != Agent::Unknown {
             self.write_agent(path, agent);
         }

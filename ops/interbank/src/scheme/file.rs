@@ -1,7 +1,7 @@
 //! Loads and validates profile files.
 
 use super::profile::Profile;
-use crate::iso::{self, CurrencyAmount, IsoKind};
+use crate::iso::{self, CurrencyAmount, IsoMessageKind};
 use fen_terms::Currency;
 use toml::{Table, Value};
 
@@ -35,19 +35,19 @@ pub enum ProfileError {
     },
 }
 
-fn builtin_text(name: &str) -> Option<&'static str> {
+fn builtin_profile_text(name: &str) -> Option<&'static str> {
     BUILTIN_PROFILES.iter().find(|(builtin, _)| *builtin == name).map(|(_, text)| *text)
 }
 
 impl Profile {
     /// Returns the built-in profile `sepa-instant`, `fednow` or `batch`.
     pub fn builtin(name: &str) -> Option<Self> {
-        Self::parse(builtin_text(name)?).ok()
+        Self::parse(builtin_profile_text(name)?).ok()
     }
 
     /// Loads a built-in profile by its name, or else a file by its path.
     pub fn load(name_or_path: &str) -> Result<Self, ProfileError> {
-        if let Some(text) = builtin_text(name_or_path) {
+        if let Some(text) = builtin_profile_text(name_or_path) {
             return Self::parse(text);
         }
         let unreadable = |source| ProfileError::Unreadable { path: name_or_path.to_owned(), source };
@@ -61,7 +61,7 @@ impl Profile {
             let problem = "must be sepa-instant, fednow or batch";
             let base = base
                 .as_str()
-                .and_then(builtin_text)
+                .and_then(builtin_profile_text)
                 .ok_or(ProfileError::Invalid { key: "extends", problem })?;
             let overrides = std::mem::replace(&mut table, base.parse()?);
             merge(&mut table, overrides);
@@ -81,9 +81,9 @@ impl Profile {
     fn validate(&self) -> Result<(), ProfileError> {
         let Self { messages, statuses, limits, clock, .. } = self;
         let is_supported = |name: &String| {
-            IsoKind::from_message_name(name).is_some_and(|kind| self.message_name(kind) == name)
+            IsoMessageKind::from_message_name(name).is_some_and(|kind| self.message_name(kind) == name)
         };
-        let is_status = |code: &String| iso::is_text(code, 4) && code != "RJCT";
+        let is_status = |code: &String| iso::is_valid_xml_text(code, 4) && code != "RJCT";
         let codes = [&messages.clearing_system, &messages.service_level, &messages.local_instrument];
         let rules = [
             (Currency::from_code(&self.currency).is_some(), "currency", "must be an ISO 4217 code"),
@@ -94,7 +94,7 @@ impl Profile {
                 "must have one supported version of a type",
             ),
             (
-                codes.into_iter().flatten().all(|code| iso::is_text(code, 35)),
+                codes.into_iter().flatten().all(|code| iso::is_valid_xml_text(code, 35)),
                 "messages",
                 "codes must be 1 to 35 characters",
             ),

@@ -3,7 +3,7 @@
 use super::calendar::SchemeCalendar;
 use super::timing::{Cycles, RecallRules, SchemeClock, SettlementCycle};
 use crate::iso::{
-    self, AccountNumber, Agent, CreditTransfer, IsoKind, IsoLimits, IsoMessage, IsoMessageBody,
+    self, AccountNumber, Agent, CreditTransfer, IsoLimits, IsoMessage, IsoMessageBody, IsoMessageKind,
     MessageRejection, OriginalReference, Party, ReadError, Reason, StatusCode, TransactionStatus, WireFormat,
     WriteError, reason,
 };
@@ -113,7 +113,7 @@ pub enum SettlementOutcome {
 impl Profile {
     /// Reads a message in one of the scheme's versions.
     pub fn read(&self, bytes: &[u8]) -> Result<IsoMessage, ReadError> {
-        iso::read_versions(bytes, &self.limits, &|kind, name| self.message_name(kind) == name)
+        iso::read_supported_message(bytes, &self.limits, &|kind, name| self.message_name(kind) == name)
     }
 
     /// Writes a message in the scheme's format.
@@ -122,11 +122,11 @@ impl Profile {
     }
 
     /// Returns the full name of a message type in this scheme, such as `pacs.004.001.09`.
-    pub fn message_name(&self, kind: IsoKind) -> &'static str {
+    pub fn message_name(&self, kind: IsoMessageKind) -> &'static str {
         self.messages.message_name(kind)
     }
 
-    /// Returns the bank with the given BIC or routing number. See [`Profile::is_agent`] for its validity.
+    /// Returns the bank with the given BIC or routing number. See [`Profile::is_valid_bank_id`] for its validity.
     pub fn agent_from_id(&self, id: &str) -> Agent {
         match self.agents {
             AgentFormat::Bic => Agent::Bic(id.to_owned()),
@@ -137,7 +137,7 @@ impl Profile {
     }
 
     /// Returns whether the text has the form of a bank identifier in this scheme.
-    pub fn is_agent(&self, id: &str) -> bool {
+    pub fn is_valid_bank_id(&self, id: &str) -> bool {
         match self.agents {
             AgentFormat::Bic => iso::is_bic(id),
             AgentFormat::RoutingNumber => id.len() == 9 && id.bytes().all(|byte| byte.is_ascii_digit()),
@@ -157,32 +157,32 @@ impl Profile {
             && iso::CurrencyAmount::parse(&amount.to_decimal_string(), &amount.currency).is_some();
         ensure_or_reject(is_allowed, reason::AMOUNT_NOT_ALLOWED, "the amount exceeds the scheme's maximum")?;
         ensure_or_reject(
-            self.has_account(creditor),
+            self.has_valid_account(creditor),
             reason::INCORRECT_ACCOUNT,
             "the creditor's account number is invalid",
         )?;
         ensure_or_reject(
-            self.has_account(debtor),
+            self.has_valid_account(debtor),
             reason::MISSING_DEBTOR_ACCOUNT,
             "the debtor's account number is invalid",
         )?;
         ensure_or_reject(
-            self.is_agent(creditor.agent.id()),
+            self.is_valid_bank_id(creditor.agent.id()),
             reason::INCORRECT_BANK,
             "the creditor's bank is invalid",
         )?;
         ensure_or_reject(
-            self.is_agent(debtor.agent.id()),
+            self.is_valid_bank_id(debtor.agent.id()),
             reason::INCORRECT_BANK,
             "the debtor's bank is invalid",
         )?;
         ensure_or_reject(
-            self.has_name(debtor),
+            self.has_valid_name(debtor),
             reason::MISSING_DEBTOR_NAME,
             "the debtor's name is missing or invalid",
         )?;
         ensure_or_reject(
-            self.has_name(creditor),
+            self.has_valid_name(creditor),
             reason::MISSING_CREDITOR_NAME,
             "the creditor's name is missing or invalid",
         )?;
@@ -195,7 +195,7 @@ impl Profile {
             (transfer.remittance.as_ref(), 140, "the remittance information must be 1 to 140 characters"),
         ] {
             ensure_or_reject(
-                text.is_none_or(|text| iso::is_text(text, length_max)),
+                text.is_none_or(|text| iso::is_valid_xml_text(text, length_max)),
                 reason::INVALID_FORMAT,
                 problem,
             )?;
@@ -207,19 +207,21 @@ impl Profile {
         )
     }
 
-    fn has_account(&self, party: &Party) -> bool {
+    fn has_valid_account(&self, party: &Party) -> bool {
         match &party.account {
             Some(AccountNumber::Iban(iban)) => iso::is_iban(iban),
-            Some(AccountNumber::Other(id)) => self.accounts == AccountFormat::Any && iso::is_text(id, 34),
+            Some(AccountNumber::Other(id)) => {
+                self.accounts == AccountFormat::Any && iso::is_valid_xml_text(id, 34)
+            }
             None => false,
         }
     }
 
-    fn has_name(&self, party: &Party) -> bool {
+    fn has_valid_name(&self, party: &Party) -> bool {
         party
             .name
             .as_ref()
-            .is_some_and(|name| !name.trim().is_empty() && iso::is_text(name, self.name_length_max))
+            .is_some_and(|name| !name.trim().is_empty() && iso::is_valid_xml_text(name, self.name_length_max))
     }
 
     /// Returns the scheme's rejection of an unreadable message. It quotes up to 35 characters of

@@ -27,7 +27,7 @@ fn duration_from_ms(ms: NonZeroU32) -> Duration {
 
 impl SchemeClock {
     /// Returns the age above which an incoming payment is rejected.
-    pub fn answer_within(&self) -> Option<Duration> {
+    pub fn incoming_payment_age_max(&self) -> Option<Duration> {
         self.answer_within_ms.map(duration_from_ms)
     }
 

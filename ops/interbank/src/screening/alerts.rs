@@ -9,7 +9,7 @@ use fen_screening::{ScreeningOutcome, ScreeningResult};
 use serde_json::json;
 
 /// The largest number of threads that rescreen customers.
-const THREADS_MAX: usize = 4;
+const RESCREENING_THREADS_MAX: usize = 4;
 
 /// The party to whom a decision on a name applies.
 #[derive(Clone, Copy)]
@@ -100,7 +100,8 @@ pub(super) fn screen_customers(
         });
         alerts.collect()
     };
-    let threads = std::thread::available_parallelism().map_or(1, |count| THREADS_MAX.min(count.get()));
+    let threads =
+        std::thread::available_parallelism().map_or(1, |count| RESCREENING_THREADS_MAX.min(count.get()));
     let parts: Result<Vec<_>, _> = std::thread::scope(|scope| {
         let chunks = names.chunks(names.len().div_ceil(threads).max(1));
         let workers: Vec<_> = chunks.map(|chunk| scope.spawn(|| screen(chunk))).collect();

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 const REASON_BYTES_MAX: usize = 2_000;
 /// The name under which events are encrypted. No key of the journal begins with a letter.
-const EVENT_NAME: &[u8] = b"screening case";
+const EVENT_ENCRYPTION_LABEL: &[u8] = b"screening case";
 
 /// The result of a review.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -129,7 +129,7 @@ impl CaseStore {
 
     fn decode(&self, line: &[u8]) -> std::io::Result<CaseEvent> {
         let record = STANDARD.decode(line.trim_ascii_end()).map_err(std::io::Error::other)?;
-        Ok(serde_json::from_slice(&self.cipher.decrypt(EVENT_NAME, record)?)?)
+        Ok(serde_json::from_slice(&self.cipher.decrypt(EVENT_ENCRYPTION_LABEL, record)?)?)
     }
 
     fn apply(&mut self, event: CaseEvent) {
@@ -157,7 +157,7 @@ impl CaseStore {
 
     fn record_event(&mut self, event: CaseEvent) -> Result<(), ApiError> {
         let record = serde_json::to_vec(&event).map_err(Into::into);
-        let record = record.and_then(|json| self.cipher.encrypt(EVENT_NAME, &json));
+        let record = record.and_then(|json| self.cipher.encrypt(EVENT_ENCRYPTION_LABEL, &json));
         let line = STANDARD.encode(record.map_err(|error| storage_error(&self.path, &error))?) + "\n";
         // Truncating first removes what a crash or a failed write left behind.
         (self.file.set_len(self.length))
@@ -184,18 +184,18 @@ impl CaseStore {
     }
 
     /// Opens a case for each alert that has none.
-    pub(super) fn open_cases(&mut self, mut alerts: Vec<Alert>) -> Result<(), ApiError> {
+    pub(super) fn open_cases_for_alerts(&mut self, mut alerts: Vec<Alert>) -> Result<(), ApiError> {
         alerts.retain(|alert| !self.by_id.contains_key(&alert.id));
         if alerts.is_empty() { Ok(()) } else { self.record_event(CaseEvent::Opened(alerts)) }
     }
 
     /// Records the result of screening all customers.
-    pub(super) fn replace_standing(&mut self, alerts: Vec<(u64, Alert)>) -> Result<(), ApiError> {
+    pub(super) fn replace_customer_alerts(&mut self, alerts: Vec<(u64, Alert)>) -> Result<(), ApiError> {
         let mut standing = BTreeMap::<u64, Vec<String>>::new();
         for (customer, alert) in &alerts {
             standing.entry(*customer).or_default().push(alert.id.clone());
         }
-        self.open_cases(alerts.into_iter().map(|(_, alert)| alert).collect())?;
+        self.open_cases_for_alerts(alerts.into_iter().map(|(_, alert)| alert).collect())?;
         if standing == self.standing { Ok(()) } else { self.record_event(CaseEvent::Standing(standing)) }
     }
 

@@ -61,7 +61,7 @@ fn write_atomically(directory: &Path, name: &str, content: &[u8]) -> std::io::Re
     File::open(directory)?.sync_all()
 }
 
-fn manifest_name(hash: u128) -> String {
+fn manifest_file_name(hash: u128) -> String {
     format!("{hash:032x}.json")
 }
 
@@ -85,7 +85,7 @@ impl ListRegistry {
     }
 
     fn read_manifest(&self, record: &Transfer) -> Result<ListManifest, ApiError> {
-        let name = manifest_name(record.user_data_128);
+        let name = manifest_file_name(record.user_data_128);
         let file = self.read(&name)?;
         let is_intact = hash_fields(&[&file]) == record.user_data_128;
         serde_json::from_slice(&file)
@@ -155,7 +155,7 @@ impl ListRegistry {
         }
         let file = json!(manifest).to_string().into_bytes();
         let hash = hash_fields(&[&file]);
-        write(&manifest_name(hash), &file)?;
+        write(&manifest_file_name(hash), &file)?;
         let [debit_account_id, credit_account_id] = bank.registry;
         let account = bank.ledger.account(debit_account_id)?;
         let missing = || ApiError::Unavailable(format!("account {debit_account_id} does not exist"));

@@ -83,14 +83,14 @@ impl ScreeningService {
                 );
             }
             ("POST", ["lists", name]) => {
-                self.change_list(
+                self.update_sanctions_list(
                     validate_path_segment("the name", name)
                         .map_err(|error| ApiError::Invalid(error.to_string()))?,
                     Some(request.body),
                     request.caller,
                 )?;
             }
-            ("POST", ["lists", name, "remove"]) => self.change_list(name, None, request.caller)?,
+            ("POST", ["lists", name, "remove"]) => self.update_sanctions_list(name, None, request.caller)?,
             ("POST", ["rescreen"]) => lock_ignoring_poison(&self.state).is_rescreening_requested = true,
             ("GET", ["cases"]) => return self.list_cases(request),
             (_, ["cases", id, action @ ..]) => return self.serve_case(request, id, action),

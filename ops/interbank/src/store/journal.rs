@@ -16,7 +16,7 @@ const MAGIC: &[u8; 4] = b"FENJ";
 const HEADER_BYTES: usize = 20;
 const TOMBSTONE_LENGTH: u32 = u32::MAX;
 /// The number of bytes that are read at once in the search for a valid frame.
-const SCAN_BYTES: usize = 1 << 20;
+const FRAME_SCAN_CHUNK_BYTES: usize = 1 << 20;
 
 /// An open file of the journal.
 pub(super) struct JournalSegment {
@@ -134,9 +134,10 @@ fn read_frame(segment: &JournalSegment, position: u64, size: u64) -> io::Result<
 }
 
 fn has_frame_after(segment: &JournalSegment, position: u64, size: u64) -> io::Result<bool> {
-    let mut chunk = vec![0; SCAN_BYTES];
-    for start in (position + 1..size).step_by(SCAN_BYTES) {
-        let length = usize::try_from(size - start).unwrap_or(SCAN_BYTES).min(SCAN_BYTES);
+    let mut chunk = vec![0; FRAME_SCAN_CHUNK_BYTES];
+    for start in (position + 1..size).step_by(FRAME_SCAN_CHUNK_BYTES) {
+        let length =
+            usize::try_from(size - start).unwrap_or(FRAME_SCAN_CHUNK_BYTES).min(FRAME_SCAN_CHUNK_BYTES);
         segment.file.read_exact_at(&mut chunk[..length], start - segment.start)?;
         for (offset, byte) in chunk[..length].iter().enumerate() {
             if *byte == MAGIC[0] && read_frame(segment, start + offset as u64, size)?.is_some() {

@@ -104,14 +104,14 @@ impl JournalSegments {
     }
 
     /// Returns the end of the leading segments that were complete at `before_ms`, if there are any.
-    pub(super) fn expired_end(&self, before_ms: i64) -> Option<u64> {
+    pub(super) fn expired_segments_end(&self, before_ms: i64) -> Option<u64> {
         let segments = lock_ignoring_poison(&self.created_ms);
         let successors = segments.iter().skip(1).take_while(|(_, created_ms)| **created_ms <= before_ms);
         successors.last().map(|(start, _)| *start)
     }
 
     /// Visits the frames of the first segment, and then calls `finish` and deletes it. Returns the journal's new start.
-    pub(super) fn delete_first(
+    pub(super) fn delete_oldest_segment(
         &self,
         visit: FrameVisitor<'_>,
         finish: &dyn Fn() -> io::Result<()>,

@@ -51,7 +51,7 @@ impl DirectoryTransport {
         thread::Builder::new().spawn(move || {
             while let Some(message) = messages.blocking_recv() {
                 while let Err(error) = write(&outbox, &message) {
-                    sender.delivery_failed(&format!("{}: {error}", outbox.display()));
+                    sender.record_delivery_failure(&format!("{}: {error}", outbox.display()));
                     thread::sleep(RETRY_DELAY);
                 }
                 sender.mark_delivered(&message);
@@ -59,7 +59,7 @@ impl DirectoryTransport {
         })?;
         thread::Builder::new().spawn(move || {
             loop {
-                match runtime.block_on(read_inbox(&inbox, &engine)) {
+                match runtime.block_on(import_inbox_files(&inbox, &engine)) {
                     Ok(0) => thread::sleep(POLL_INTERVAL),
                     Ok(_) => {}
                     Err(error) => {
@@ -80,7 +80,7 @@ fn write(outbox: &Path, message: &OutboundMessage) -> io::Result<()> {
 }
 
 /// Moves the inbox's files into the store, and returns their number.
-async fn read_inbox(inbox: &Path, engine: &Arc<PaymentEngine>) -> io::Result<usize> {
+async fn import_inbox_files(inbox: &Path, engine: &Arc<PaymentEngine>) -> io::Result<usize> {
     let messages = fs::read_dir(inbox)?.flatten().filter_map(|entry| {
         let path =
             Some(entry.path()).filter(|path| path.extension().is_some_and(|extension| extension == "xml"))?;

@@ -19,12 +19,12 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio_rustls::TlsAcceptor;
 
 /// The maximum number of requests in flight to the clearing house.
-const REQUESTS_MAX: usize = 64;
+const REQUESTS_IN_FLIGHT_MAX: usize = 64;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(2);
 /// The statuses by which the clearing house rejects the message itself, so that a retry cannot succeed.
-const FINAL_STATUSES: [u16; 4] = [400, 409, 413, 422];
+const NON_RETRYABLE_STATUSES: [u16; 4] = [400, 409, 413, 422];
 
 /// A failed attempt to deliver a message.
 #[derive(Debug, thiserror::Error)]
@@ -66,7 +66,7 @@ impl HttpsTransport {
         let receiver = engine.clone();
         let router = Router::new().route("/messages", post(move |body: Body| receive(receiver, body)));
         http::serve(self.listen, Some(self.acceptor.clone()), router).await?;
-        let (transport, permits) = (Arc::new(self), Arc::new(Semaphore::new(REQUESTS_MAX)));
+        let (transport, permits) = (Arc::new(self), Arc::new(Semaphore::new(REQUESTS_IN_FLIGHT_MAX)));
         tokio::spawn(async move {
             while let Some(message) = messages.recv().await {
                 let (transport, engine) = (transport.clone(), engine.clone());
@@ -74,7 +74,7 @@ impl HttpsTransport {
                 tokio::spawn(async move {
                     let mut delay = RETRY_DELAY_MIN;
                     while let Err(error) = transport.deliver(&message).await {
-                        engine.delivery_failed(&format!("{}: {error}", transport.url));
+                        engine.record_delivery_failure(&format!("{}: {error}", transport.url));
                         tokio::time::sleep(delay).await;
                         delay = RETRY_DELAY_MAX.min(delay * 2);
                     }
@@ -90,7 +90,7 @@ impl HttpsTransport {
         let request = Request::post(self.url.clone()).header(CONTENT_TYPE, "application/xml");
         let request = request.body(Full::new(message.bytes.clone()))?;
         let (status, _) = self.client.send(request, REQUEST_TIMEOUT).await?;
-        if FINAL_STATUSES.contains(&status) {
+        if NON_RETRYABLE_STATUSES.contains(&status) {
             // The payment is unaffected: it waits for the response to a status request.
             tracing::warn!(hash = message.hash, status, "the clearing house rejected a message");
         } else if !(200..300).contains(&status) {

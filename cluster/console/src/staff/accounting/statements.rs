@@ -1,9 +1,9 @@
 //! The balance sheet, the income statement and the daily journal.
 
-use super::{chart_of_accounts_or_notice, report_error, split_error};
+use super::{chart_of_accounts_or_notice, render_accounting_error, separate_connection_error};
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
-use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use crate::staff::forms::{FieldKind, FormInput, PageResult};
 use crate::staff::show::{self, PageQuery};
@@ -36,7 +36,7 @@ async fn report_page<T: Send + Sync + 'static>(
     // The result is cached with the chart that it refers to, because the file may change in the meantime.
     let key = format!("{} {dates:?}", session.path);
     let found = session.cached_aggregate(key, FreshnessPolicy::UntilChanged, move |books| {
-        Ok((chart.clone(), split_error(load(books, &chart))?))
+        Ok((chart.clone(), separate_connection_error(load(books, &chart))?))
     });
     let found = found.await?;
     let body = html! {
@@ -44,51 +44,59 @@ async fn report_page<T: Send + Sync + 'static>(
             @for (label, name, day) in dates { (FormInput::default().render_required_field(label, name, FieldKind::Date, &day.to_string())) }
             button { (session.messages().staff.show) }
         }
-        (show::cached_aggregate("report", &found, |(chart, report)| report.as_ref().map_or_else(report_error, |report| render(chart, report))))
+        (show::render_cached_aggregate("report", &found, |(chart, report)| report.as_ref().map_or_else(render_accounting_error, |report| render(chart, report))))
     };
     Ok(layout::render_page(session, title, &body).into_response())
 }
 
 /// Renders the page of a ledger that has no business date yet, and therefore no statements.
-fn empty_page(session: &Session, title: &str) -> axum::response::Response {
+fn render_no_data_page(session: &Session, title: &str) -> axum::response::Response {
     layout::render_page(session, title, &html! { p { (session.messages().reports.no_data) } }).into_response()
 }
 
-pub(super) async fn balance_sheet(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn balance_sheet_page(session: Session, query: PageQuery) -> PageResult {
     let (staff, title) = (&session.messages().staff, session.messages().reports.balance_sheet);
-    let Some(today) = show::business_day(&session).await? else { return Ok(empty_page(&session, title)) };
-    let as_of = show::query_day(&query, "as_of")?.unwrap_or(today);
+    let Some(today) = show::fetch_business_date(&session).await? else {
+        return Ok(render_no_data_page(&session, title));
+    };
+    let as_of = show::parse_date_query_param(&query, "as_of")?.unwrap_or(today);
     let load = move |books: &dyn Connection, chart: &Chart| named::balance_sheet(books, chart, as_of);
     report_page(&session, (title, &[(staff.as_of, "as_of", as_of)]), load, |_, sheets| {
-        render_statements(sheets, render_sheet)
+        render_statements(sheets, render_balance_sheet)
     })
     .await
 }
 
-pub(super) async fn income_statement(session: Session, query: PageQuery) -> PageResult {
+pub(super) async fn income_statement_page(session: Session, query: PageQuery) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().reports);
     let title = strings.income_statement;
-    let Some(today) = show::business_day(&session).await? else { return Ok(empty_page(&session, title)) };
-    let last = show::query_day(&query, "to")?.unwrap_or(today);
+    let Some(today) = show::fetch_business_date(&session).await? else {
+        return Ok(render_no_data_page(&session, title));
+    };
+    let last = show::parse_date_query_param(&query, "to")?.unwrap_or(today);
     let year_begins = chart_of_accounts_or_notice().map_or(1, |chart| chart.year_begins);
     let (year, month, _) = last.ymd();
     let year_start = Day::from_ymd(year - i32::from(month < year_begins), year_begins, 1);
-    let first = show::query_day(&query, "from")?.or(year_start).unwrap_or(last);
+    let first = show::parse_date_query_param(&query, "from")?.or(year_start).unwrap_or(last);
     if first > last {
         return Err(Error::bad_request(strings.dates_reversed));
     }
     let load =
         move |books: &dyn Connection, chart: &Chart| named::income_statement(books, chart, first, last);
     let dates = [(staff.from_day, "from", first), (staff.to_day, "to", last)];
-    report_page(&session, (title, &dates), load, |_, statements| render_statements(statements, render_income))
-        .await
+    report_page(&session, (title, &dates), load, |_, statements| {
+        render_statements(statements, render_income_statement)
+    })
+    .await
 }
 
 pub(super) async fn journal_page(session: Session, query: PageQuery) -> PageResult {
     let (staff, title) = (&session.messages().staff, session.messages().reports.journal);
-    let Some(today) = show::business_day(&session).await? else { return Ok(empty_page(&session, title)) };
+    let Some(today) = show::fetch_business_date(&session).await? else {
+        return Ok(render_no_data_page(&session, title));
+    };
     // Only closed days have a journal.
-    let day = show::query_day(&query, "day")?.or(today.plus_days(-1)).unwrap_or(today);
+    let day = show::parse_date_query_param(&query, "day")?.or(today.plus_days(-1)).unwrap_or(today);
     let load = move |books: &dyn Connection, chart: &Chart| {
         fen_accounting::journal::build_day_journal(books, chart, day)
     };
@@ -131,14 +139,14 @@ fn render_account_kind_section(statement: &FinancialStatement, kind: AccountKind
     render_scrolling_table(&[TableColumn::Text(title), TableColumn::Number(staff.amount)], &rows)
 }
 
-fn render_sheet(sheet: &FinancialStatement) -> Markup {
+fn render_balance_sheet(sheet: &FinancialStatement) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let (assets, liabilities) =
         (section_total(sheet, AccountKind::Asset), section_total(sheet, AccountKind::Liability));
     let equity = section_total(sheet, AccountKind::Equity) + sheet.result;
     let amount = |minor: i128| html! { (money(sheet.ledger, minor)) };
     html! {
-        @if assets != liabilities + equity { (layout::render_message(Severity::Error, &html! { p { (staff.not_balanced) } })) }
+        @if assets != liabilities + equity { (layout::render_message(MessageSeverity::Error, &html! { p { (staff.not_balanced) } })) }
         (render_key_metrics(&[(strings.assets, amount(assets)), (strings.liabilities, amount(liabilities)), (strings.equity, amount(equity))]))
         div.pair {
             div { (render_account_kind_section(sheet, AccountKind::Asset)) }
@@ -147,7 +155,7 @@ fn render_sheet(sheet: &FinancialStatement) -> Markup {
     }
 }
 
-fn render_income(statement: &FinancialStatement) -> Markup {
+fn render_income_statement(statement: &FinancialStatement) -> Markup {
     let strings = &MessageCatalog::current().reports;
     let amount = |minor: i128| html! { (money(statement.ledger, minor)) };
     html! {

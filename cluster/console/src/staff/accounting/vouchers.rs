@@ -7,12 +7,12 @@ use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, TableColumn};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::staff::access::attach_reason;
+use crate::staff::access::attach_reason_to_proposal;
 use crate::staff::forms::{
     self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
-use crate::staff::show::{self, PageQuery, path_id};
+use crate::staff::show::{self, PageQuery, parse_path_id};
 use crate::sum_cache::FreshnessPolicy;
 use axum::extract::Path;
 use axum::response::IntoResponse;
@@ -38,7 +38,7 @@ const ACCOUNTS_PER_CODE_MAX: u64 = 20;
 /// The bank's own accounts, each with its name in the chart.
 type NamedAccounts = Vec<(AccountId, String)>;
 
-fn named_accounts(books: &dyn Connection, chart: &Chart) -> Result<NamedAccounts, ConnectionError> {
+fn fetch_named_accounts(books: &dyn Connection, chart: &Chart) -> Result<NamedAccounts, ConnectionError> {
     let mut named = Vec::new();
     for line in books.trial_balance(None)? {
         let index = chart.index_of(fen_accounting::BalanceSource::Code(line.code));
@@ -48,8 +48,9 @@ fn named_accounts(books: &dyn Connection, chart: &Chart) -> Result<NamedAccounts
             continue;
         };
         let entry = &chart.accounts[index];
-        let accounts = super::split_error(balances::accounts_with_code(books, line.ledger, line.code))?
-            .unwrap_or_default();
+        let accounts =
+            super::separate_connection_error(balances::accounts_with_code(books, line.ledger, line.code))?
+                .unwrap_or_default();
         let own = accounts.iter().filter(|account| {
             entry.kind != AccountKind::Liability
                 || !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
@@ -61,11 +62,11 @@ fn named_accounts(books: &dyn Connection, chart: &Chart) -> Result<NamedAccounts
 }
 
 /// Returns the named accounts, and whether they are still being looked up.
-async fn load_accounts(session: &Session) -> (NamedAccounts, bool) {
+async fn cached_named_accounts(session: &Session) -> (NamedAccounts, bool) {
     let Some(chart) = BankSettings::current().chart.clone() else { return (Vec::new(), false) };
     let found = session
         .cached_aggregate("named accounts", FreshnessPolicy::UntilChanged, move |books| {
-            named_accounts(books, &chart)
+            fetch_named_accounts(books, &chart)
         })
         .await;
     let Ok(found) = found else { return (Vec::new(), false) };
@@ -74,18 +75,18 @@ async fn load_accounts(session: &Session) -> (NamedAccounts, bool) {
 
 pub(super) async fn vouchers_page(session: Session, query: PageQuery) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().reports);
-    let Some(today) = show::business_day(&session).await? else {
+    let Some(today) = show::fetch_business_date(&session).await? else {
         return Ok(layout::render_page(&session, strings.vouchers, &html! { p { (strings.no_data) } })
             .into_response());
     };
-    let last = show::query_day(&query, "to")?.unwrap_or(today);
-    let first = show::query_day(&query, "from")?.or(last.plus_months(-1)).unwrap_or(last);
+    let last = show::parse_date_query_param(&query, "to")?.unwrap_or(today);
+    let first = show::parse_date_query_param(&query, "from")?.or(last.plus_months(-1)).unwrap_or(last);
     let file = session.customers.clone();
     let posted =
         run_action(&session, move |books| Ok(voucher::list_vouchers(books, file.as_deref(), first, last)?))
             .await?;
     let posted = posted.map_err(|error| Error::bad_request(error.message))?;
-    let (accounts, is_loading) = load_accounts(&session).await;
+    let (accounts, is_loading) = cached_named_accounts(&session).await;
     let (refresh, input) = (is_loading.then_some("soon"), FormInput::default());
     let body = html! {
         @if session.has_permission(Permission::Pay) {
@@ -100,7 +101,7 @@ pub(super) async fn vouchers_page(session: Session, query: PageQuery) -> PageRes
             (input.render_required_field(staff.to_day, "to", FieldKind::Date, &last.to_string()))
             button.plain { (staff.show) }
         }
-        div #vouchers data-live=[refresh] { (posted_table(&session, &posted, &accounts)) }
+        div #vouchers data-live=[refresh] { (render_posted_vouchers(&session, &posted, &accounts)) }
     };
     Ok(layout::render_page(&session, strings.vouchers, &body).into_response())
 }
@@ -146,7 +147,7 @@ fn render_voucher_form(
     layout::render_post_form(session, VOUCHERS_URL_PATH, &fields)
 }
 
-fn posted_table(session: &Session, vouchers: &[PostedVoucher], accounts: &NamedAccounts) -> Markup {
+fn render_posted_vouchers(session: &Session, vouchers: &[PostedVoucher], accounts: &NamedAccounts) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().reports);
     let columns = [staff.day, strings.narrative, staff.postings, staff.action].map(TableColumn::Text);
     let row = |posted: &PostedVoucher| {
@@ -180,7 +181,7 @@ fn posted_table(session: &Session, vouchers: &[PostedVoucher], accounts: &NamedA
 }
 
 /// Validates the entered lines, each an account, a debit and a credit. The first account sets the currency.
-fn parse_lines(
+fn parse_voucher_form_lines(
     books: &dyn Connection,
     entered: &[[String; 3]],
 ) -> Result<(u32, Vec<VoucherLine>), ActionError> {
@@ -235,7 +236,7 @@ pub(super) async fn post_voucher(posted: PostedForm) -> PageResult {
     let entered: Vec<[String; 3]> = (1..=FORM_LINE_COUNT).map(line).collect();
     let file = session.customers.clone();
     let result = run_action(session, move |books| {
-        let (ledger, lines) = parse_lines(books, &entered)?;
+        let (ledger, lines) = parse_voucher_form_lines(books, &entered)?;
         let outcome = check_outcome(voucher::post_voucher(
             books,
             file.as_deref(),
@@ -245,14 +246,15 @@ pub(super) async fn post_voucher(posted: PostedForm) -> PageResult {
     })
     .await;
     if let Err(error) = &result
-        && let Some(pending_approval) = attach_reason(session, error, posted.field_text("narrative")).await
+        && let Some(pending_approval) =
+            attach_reason_to_proposal(session, error, posted.field_text("narrative")).await
     {
         return Ok(pending_approval);
     }
     match result? {
         Ok(message) => Ok(redirect_with_flash(session, VOUCHERS_URL_PATH, &message)),
         Err(error) => {
-            let (accounts, _) = load_accounts(session).await;
+            let (accounts, _) = cached_named_accounts(session).await;
             let form = render_voucher_form(
                 session,
                 (&accounts, None),
@@ -265,7 +267,7 @@ pub(super) async fn post_voucher(posted: PostedForm) -> PageResult {
 
 pub(super) async fn reverse_voucher(Path(voucher_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().reports);
-    let number = path_id(&voucher_param)?;
+    let number = parse_path_id(&voucher_param)?;
     let result =
         run_action(session, move |books| Ok(check_outcome(voucher::reverse_voucher(books, number)?.1)?))
             .await?;

@@ -1,6 +1,6 @@
 //! The collection case of one loan: contact details, contact notes, promises to pay and the responsible officer.
 
-use super::promise_state;
+use super::promise_state_badge;
 use crate::components::{render_labelled_values, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{Collections, MessageCatalog, fill};
@@ -11,7 +11,7 @@ use crate::staff::forms::{
     self, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
-use crate::staff::show::{self, path_id};
+use crate::staff::show::{self, parse_path_id};
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::Operation;
@@ -61,7 +61,7 @@ impl CaseForm {
 }
 
 async fn load(session: &Session, loan_param: &str) -> Result<CollectionCase, Error> {
-    let loan = path_id(loan_param)?;
+    let loan = parse_path_id(loan_param)?;
     let found = session.query_ledger(move |books| collections::find_collection_case(books, loan)).await?;
     found.ok_or_else(|| Error::not_found(fill!(session.messages().staff.no_loan, loan = loan_param)))
 }
@@ -71,7 +71,7 @@ pub(super) async fn case_page(session: Session, Path(loan_param): Path<String>) 
         (&session.messages().staff, &session.messages().people, &session.messages().collections);
     let case = load(&session, &loan_param).await?;
     let (customer, loan) = (collections::borrower_customer_number(&case), format_id(case.loan_id.0));
-    let found = session.query_customers(move |file| file.lookup_details(customer)).await;
+    let found = session.query_customer_file(move |file| file.lookup_details(customer)).await;
     let missing = found.as_ref().err().map(show::unavailable_section);
     let details = found.ok().flatten().flatten().unwrap_or_default();
     let mut metrics = vec![
@@ -129,7 +129,7 @@ fn render_promises(case: &CollectionCase) -> Markup {
         vec![
             show::render_date_cell(promise.made_on.0),
             show::render_date_cell(promise.due_on.0),
-            promise_state(promise),
+            promise_state_badge(promise),
             html! { (money(case.ledger, promise.amount.0)) },
             html! { (money(case.ledger, promise.paid.0)) },
         ]
@@ -183,12 +183,13 @@ pub(super) async fn submit(
     posted: PostedForm,
 ) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().collections);
-    let kind = CaseForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::no_page)?;
+    let kind =
+        CaseForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::page_not_found)?;
     let case = load(session, &loan_param).await?;
     let back = format!("/console/collections/{}", format_id(case.loan_id.0));
     // An assignment has no id, so an old form would undo a later assignment.
     if kind == CaseForm::Assign
-        && let Some(page) = posted.already_processed(&back)?
+        && let Some(page) = posted.response_if_already_processed(&back)?
     {
         return Ok(page);
     }
@@ -226,7 +227,10 @@ async fn add_note(posted: &PostedForm, case: &CollectionCase) -> FormResult {
         collections::borrower_customer_number(case),
         CustomerDetails::default().with_contact_note(&note),
     )];
-    session.query_customers(move |file| file.upsert_customers(change)).await?.ok_or_else(Error::no_page)?;
+    session
+        .query_customer_file(move |file| file.upsert_customers(change))
+        .await?
+        .ok_or_else(Error::page_not_found)?;
     Ok(Ok(strings.note_added.to_owned()))
 }
 
@@ -235,7 +239,7 @@ async fn record_promise(posted: &PostedForm, case: CollectionCase) -> FormResult
         (posted.id()?, posted.field_text("amount").to_owned(), posted.field_text("due_on").to_owned());
     run_action(&posted.session, move |books| {
         let minor = forms::parse_positive_amount(&amount, "amount", case.ledger)?;
-        let day = forms::required_day(&due_on, "due_on")?;
+        let day = forms::parse_required_date(&due_on, "due_on")?;
         let outcome = check_outcome(collections::record_payment_promise(books, &case, form, minor, day)?)?;
         let strings = &MessageCatalog::current().collections;
         Ok(confirmation_message(

@@ -1,10 +1,10 @@
 //! The work list: overdue loans or upcoming instalments, with contact details, and reminders in bulk.
 
-use super::promise_state;
+use super::promise_state_badge;
 use crate::components::{render_tabs, render_toolbar};
 use crate::error::Error;
 use crate::i18n::fill;
-use crate::layout::{self, Severity, TableColumn};
+use crate::layout::{self, MessageSeverity, TableColumn};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::staff::forms::{FormError, PageResult, check_outcome, render_rejected_form_page, run_action};
@@ -24,16 +24,16 @@ use maud::{Markup, html};
 const WORK_LIST_URL_PATH: &str = "/console/collections";
 
 /// The number of loans on a page, and the most that one form can remind.
-const PAGE_LOANS: u32 = 25;
+const LOANS_PER_PAGE: u32 = 25;
 
 /// The selectable ranges of days past due, with their first and last day.
 const DAYS_PAST_DUE_RANGES: [(&str, u32, Option<u32>); 4] =
     [("1-30", 1, Some(30)), ("31-60", 31, Some(60)), ("61-90", 61, Some(90)), ("91+", 91, None)];
 
 /// The selectable numbers of days to look ahead. The first is the default.
-const DAYS_AHEAD: [u32; 4] = [7, 1, 14, 30];
+const DAYS_AHEAD_CHOICES: [u32; 4] = [7, 1, 14, 30];
 
-fn shows_dues(query: &PageQuery) -> bool {
+fn is_upcoming_dues_view(query: &PageQuery) -> bool {
     query_param(query, "view") == "due"
 }
 
@@ -44,9 +44,9 @@ async fn load(session: &Session, query: &PageQuery) -> Result<WorkList, Error> {
         .map(str::parse)
         .transpose()
         .map_err(|_| Error::bad_request(session.messages().errors.cursor))?;
-    if shows_dues(query) {
-        let days = query_param(query, "days").parse().unwrap_or(DAYS_AHEAD[0]);
-        let request = LoansDueSoonQuery { filter, days, limit: PAGE_LOANS, after };
+    if is_upcoming_dues_view(query) {
+        let days = query_param(query, "days").parse().unwrap_or(DAYS_AHEAD_CHOICES[0]);
+        let request = LoansDueSoonQuery { filter, days, limit: LOANS_PER_PAGE, after };
         return session.query_ledger(move |books| collections::loans_due_soon(books, request)).await;
     }
     let range = DAYS_PAST_DUE_RANGES.into_iter().find(|(name, _, _)| *name == query_param(query, "range"));
@@ -56,7 +56,8 @@ async fn load(session: &Session, query: &PageQuery) -> Result<WorkList, Error> {
     } else {
         WorkListSortOrder::DaysPastDue
     };
-    let request = WorkListQuery { filter, days_min, days_max, amount_min: 0, sort, limit: PAGE_LOANS, after };
+    let request =
+        WorkListQuery { filter, days_min, days_max, amount_min: 0, sort, limit: LOANS_PER_PAGE, after };
     session.query_ledger(move |books| collections::overdue_loans(books, request)).await
 }
 
@@ -66,13 +67,13 @@ pub(super) async fn work_list_page(session: Session, query: PageQuery) -> PageRe
     // The list stays usable without contact details.
     let contacts = join_all(list.loans.iter().map(|case| {
         let customer = collections::borrower_customer_number(case);
-        session.query_customers(move |file| file.lookup_details(customer))
+        session.query_customer_file(move |file| file.lookup_details(customer))
     }))
     .await;
     let missing = contacts.iter().find_map(|contact| contact.as_ref().err()).map(show::unavailable_section);
     let contacts: Vec<CustomerDetails> =
         contacts.into_iter().map(|contact| contact.ok().flatten().flatten().unwrap_or_default()).collect();
-    let is_dues = shows_dues(&query);
+    let is_dues = is_upcoming_dues_view(&query);
     let view =
         |name: &str| url_with_query_changes(WORK_LIST_URL_PATH, &query, &[("view", name), ("after", "")]);
     let filter = loan_filter::render_filter_fields(&session, &query).await;
@@ -84,7 +85,7 @@ pub(super) async fn work_list_page(session: Session, query: PageQuery) -> PageRe
         form method="get" action=(WORK_LIST_URL_PATH) { (selection_fields(&session, &query)) (filter) button.plain { (session.messages().staff.show) } }
         @if let Some(missing) = missing { (missing) }
         @if list.loans.is_empty() {
-            (layout::render_message(Severity::Success, &html! { p { (strings.none_match) } }))
+            (layout::render_message(MessageSeverity::Success, &html! { p { (strings.none_match) } }))
         } @else {
             p.quiet { (fill!(strings.matching_loans, loans = count(list.total))) }
             @if !is_dues && session.has_permission(Operation::Remind.permission()) {
@@ -108,8 +109,8 @@ pub(super) async fn work_list_page(session: Session, query: PageQuery) -> PageRe
 /// Renders the fields that differ between the two lists.
 fn selection_fields(session: &Session, query: &PageQuery) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().collections);
-    if shows_dues(query) {
-        let choices = DAYS_AHEAD.map(|days| (days.to_string(), days.to_string()));
+    if is_upcoming_dues_view(query) {
+        let choices = DAYS_AHEAD_CHOICES.map(|days| (days.to_string(), days.to_string()));
         return html! {
             input type="hidden" name="view" value="due";
             (layout::render_select(strings.days_ahead, "days", &choices, query_param(query, "days")))
@@ -162,18 +163,18 @@ fn render_work_list(
             html! { (money(case.ledger, amount.0)) " " small.quiet { (currency(case.ledger)) } },
             html! { (money(case.ledger, case.principal.0)) },
             html! { (case.officer) @if !case.branch.is_empty() { br; small.quiet { (case.branch) } } },
-            follow_up(session, case),
+            render_last_promise_and_reminder(session, case),
         ]
     };
     layout::render_stacking_table(&columns, &list.loans.iter().zip(contacts).map(row).collect::<Vec<_>>())
 }
 
 /// Renders a case's latest promise and reminder.
-fn follow_up(session: &Session, case: &CollectionCase) -> Markup {
+fn render_last_promise_and_reminder(session: &Session, case: &CollectionCase) -> Markup {
     let strings = &session.messages().collections;
     html! {
         @if let Some(promise) = case.promises.last() {
-            div { (promise_state(promise)) " " small.quiet.day { (promise.due_on.0) } }
+            div { (promise_state_badge(promise)) " " small.quiet.day { (promise.due_on.0) } }
         }
         @if let Some(day) = &case.reminded_on {
             @let text = fill!(strings.reminded_on, day = day.0);
@@ -193,8 +194,8 @@ pub(super) async fn handle_reminder_form(posted: PostedForm) -> PageResult {
         Some(posted.field_text("back")).filter(is_query).unwrap_or_default()
     );
     let loans: Vec<u128> = posted.parse_numbers("loan")?;
-    let reminded = if loans.is_empty() || loans.len() > PAGE_LOANS as usize {
-        Err(FormError::for_field("", fill!(strings.select_loans, loans_max = PAGE_LOANS)))
+    let reminded = if loans.is_empty() || loans.len() > LOANS_PER_PAGE as usize {
+        Err(FormError::for_field("", fill!(strings.select_loans, loans_max = LOANS_PER_PAGE)))
     } else {
         run_action(session, move |books| {
             let mut cases = Vec::new();

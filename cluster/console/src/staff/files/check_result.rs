@@ -1,7 +1,7 @@
 //! The result page of a file check: the findings of `fen batch check`, and the form that submits the file.
 
 use crate::i18n::{MessageTemplate, Staff, fill};
-use crate::layout::{self, Severity, TableColumn, render_key_metrics, render_scrolling_table};
+use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use fen_payments::reason::ItemError;
 use fen_payments::repeats::{DuplicateItem, NewPayment};
@@ -49,7 +49,7 @@ pub(super) fn render_check_result_page(
     html! {
         p.quiet { (file.format) }
         (render_key_metrics(&metrics))
-        @if !check.needs_review() && payee_check.0.is_empty() { (layout::render_message(Severity::Success, &html! { p { (strings.no_errors) } })) }
+        @if !check.needs_review() && payee_check.0.is_empty() { (layout::render_message(MessageSeverity::Success, &html! { p { (strings.no_errors) } })) }
         (render_warnings(strings, check))
         (payee_check)
         (render_item_errors(strings, checked.errors, strings.rejected_as_invalid, &checked.listed_errors))
@@ -91,7 +91,7 @@ fn render_warnings(strings: &Staff, check: &FileCheckResult) -> Markup {
         notes.push(fill!(strings.duplicate_ids, duplicates = inspection.checked.duplicates.len()));
     }
     html! {
-        @if !notes.is_empty() { (layout::render_message(Severity::Warning, &html! { @for note in &notes { p { (note) } } })) }
+        @if !notes.is_empty() { (layout::render_message(MessageSeverity::Warning, &html! { @for note in &notes { p { (note) } } })) }
     }
 }
 
@@ -163,7 +163,7 @@ fn render_submit_form(
         input type="hidden" name="upload" value=(parameters.upload);
         input type="hidden" name="rules" value=(parameters.rules);
         input type="hidden" name="message_id" value=(parameters.message_id);
-        (super::user_field(session))
+        (super::render_name_field_if_anonymous(session))
         @if check.repeats.count > 0 {
             @if check.repeats.new_count > 0 {
                 label.line {

@@ -1,7 +1,7 @@
 //! The payers and payees of a file that awaits approval.
 
 use crate::i18n::fill;
-use crate::layout::{self, Severity, TableColumn};
+use crate::layout::{self, MessageSeverity, TableColumn};
 use crate::session::Session;
 use crate::staff::show;
 use fen_book::AccountId;
@@ -17,7 +17,10 @@ const ROWS_MAX: usize = 200;
 pub(super) fn render_parties_section(session: &Session, parties: Option<&FileParties>) -> Markup {
     let strings = &session.messages().staff;
     let Some(parties) = parties else {
-        return layout::render_message(Severity::Warning, &html! { p { (strings.file_parties_unknown) } });
+        return layout::render_message(
+            MessageSeverity::Warning,
+            &html! { p { (strings.file_parties_unknown) } },
+        );
     };
     html! {
         h2 { (strings.file_payers) }

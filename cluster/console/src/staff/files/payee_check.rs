@@ -1,7 +1,7 @@
 //! Warns if a file names one person but credits another's account. The ledger pays by account number alone.
 
 use crate::i18n::fill;
-use crate::layout::{self, Severity, TableColumn};
+use crate::layout::{self, MessageSeverity, TableColumn};
 use crate::session::Session;
 use crate::staff::show;
 use fen_book::AccountId;
@@ -60,8 +60,8 @@ pub(super) async fn render_payee_name_mismatches(session: &Session, payees: Name
         return html! {};
     }
     let is_partial = payees.len() == NAMED_PAYEES_MAX;
-    let warning = |text: &str| layout::render_message(Severity::Warning, &html! { p { (text) } });
-    let Ok(found) = session.query_customers(move |file| find_payee_name_mismatches(file, payees)).await
+    let warning = |text: &str| layout::render_message(MessageSeverity::Warning, &html! { p { (text) } });
+    let Ok(found) = session.query_customer_file(move |file| find_payee_name_mismatches(file, payees)).await
     else {
         return warning(strings.payee_names_unchecked);
     };

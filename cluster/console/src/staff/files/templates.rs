@@ -54,7 +54,7 @@ pub(in super::super) async fn download_template(
     Path(requested): Path<String>,
 ) -> PageResult {
     let (name, rows) =
-        FILE_TEMPLATES.iter().find(|(name, _)| *name == requested).ok_or_else(Error::no_page)?;
+        FILE_TEMPLATES.iter().find(|(name, _)| *name == requested).ok_or_else(Error::page_not_found)?;
     let headers = [
         (header::CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),

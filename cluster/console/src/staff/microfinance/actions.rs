@@ -8,7 +8,7 @@ use crate::i18n::{MessageCatalog, fill};
 use crate::layout;
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
-use crate::staff::access::attach_reason;
+use crate::staff::access::attach_reason_to_proposal;
 use crate::staff::forms::{
     self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
@@ -101,7 +101,7 @@ fn visible_fields(command: MicrofinanceForm) -> Vec<VisibleField> {
 }
 
 /// Returns the display name of a kind of collateral.
-pub(super) fn collateral_kind(name: &str) -> &'static str {
+pub(super) fn collateral_kind_label(name: &str) -> &'static str {
     let strings = &MessageCatalog::current().servicing;
     match name {
         "property" => strings.kind_property,
@@ -128,7 +128,7 @@ fn render_command_form(
     let ((title, help), fields) = (title_and_explanation(command), visible_fields(command));
     let kinds: Vec<(String, String)> = CollateralKind::ALL
         .iter()
-        .map(|kind| (kind.name().to_owned(), collateral_kind(kind.name()).to_owned()))
+        .map(|kind| (kind.name().to_owned(), collateral_kind_label(kind.name()).to_owned()))
         .collect();
     let given =
         |name: &str| subject.iter().find(|(field, _)| *field == name).map(|(_, value)| value.as_str());
@@ -172,7 +172,11 @@ pub(super) fn render_permitted_forms(
 }
 
 /// Renders a form without fields behind a confirmation, for a row of a table.
-pub(super) fn row_action(session: &Session, command: MicrofinanceForm, subject: PresetFields<'_>) -> Markup {
+pub(super) fn render_row_action(
+    session: &Session,
+    command: MicrofinanceForm,
+    subject: PresetFields<'_>,
+) -> Markup {
     html! { @if session.has_permission(command.operation().permission()) {
         (layout::render_confirmable_action(title_and_explanation(command).0, &render_command_form(session, command, subject, &[], FormInput::default())))
     } }
@@ -189,7 +193,7 @@ pub(in crate::staff) fn cover_policy_form(session: &Session, product: &str) -> M
 }
 
 /// Returns the page that shows the result of a command.
-fn result_page(command: MicrofinanceForm, account: u128, loan: u128, product: u128) -> String {
+fn result_page_url(command: MicrofinanceForm, account: u128, loan: u128, product: u128) -> String {
     match command {
         MicrofinanceForm::Disburse if loan == 0 => {
             format!("/console/customers/{}", fen_workflows::customer::customer_number(account))
@@ -254,12 +258,12 @@ pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> Page
     let (command, _) = FORM_OPERATIONS
         .into_iter()
         .find(|(_, operation)| operation.name() == name)
-        .ok_or_else(Error::no_page)?;
+        .ok_or_else(Error::page_not_found)?;
     let number = |field: &str| forms::id(&posted, field).unwrap_or_default();
     let (account, product) = (number("account_id"), number("product_id"));
-    let back = result_page(command, account, number("loan_id"), product);
+    let back = result_page_url(command, account, number("loan_id"), product);
     // Settings have no id in the ledger, so an old form would undo a later change.
-    if let Some(page) = posted.already_processed(&back)? {
+    if let Some(page) = posted.response_if_already_processed(&back)? {
         return Ok(page);
     }
     let fields = posted.raw_fields().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
@@ -267,14 +271,15 @@ pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> Page
         SubmittedFields { id: posted.id()?, account: AccountId::new(account), ledger: 0, fields };
     let result = run_action(session, move |books| send(books, command, submission)).await;
     if let Err(error) = &result
-        && let Some(pending_approval) = attach_reason(session, error, posted.field_text("reason")).await
+        && let Some(pending_approval) =
+            attach_reason_to_proposal(session, error, posted.field_text("reason")).await
     {
         return Ok(pending_approval);
     }
     match result? {
         Ok((loan, message)) => {
             posted.mark_processed();
-            Ok(redirect_with_flash(session, &result_page(command, account, loan, product), &message))
+            Ok(redirect_with_flash(session, &result_page_url(command, account, loan, product), &message))
         }
         Err(error) => {
             let subject = SUBJECT_FIELDS.map(|field| (field, posted.field_text(field).to_owned()));

@@ -114,7 +114,7 @@ impl SubmittedFields {
             amount: self.parse_amount_or_zero("amount")?,
             fee: self.parse_amount_or_zero("fee")?,
             share: self.parse_percent("share")?,
-            final_on: forms::required_day(self.field_text("final_on"), "final_on")?,
+            final_on: forms::parse_required_date(self.field_text("final_on"), "final_on")?,
             minimum: self.parse_amount_or_zero("minimum")?,
             period_days: self.parse_count("period_days")?,
             yearly_takings: self.parse_amount_or_zero("yearly_takings")?,

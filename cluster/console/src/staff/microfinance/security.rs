@@ -1,6 +1,6 @@
 //! The security of a loan, and the collateral, guarantees and group of an account.
 
-use super::actions::{collateral_kind, render_permitted_forms, row_action};
+use super::actions::{collateral_kind_label, render_permitted_forms, render_row_action};
 use super::commands::MicrofinanceForm;
 use crate::components::render_labelled_values;
 use crate::error::Error;
@@ -8,7 +8,7 @@ use crate::i18n::fill;
 use crate::layout::{self, TableColumn, render_key_metrics, render_stacking_table};
 use crate::session::Session;
 use crate::staff::forms::PageResult;
-use crate::staff::show::{self, path_id};
+use crate::staff::show::{self, parse_path_id};
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_book::AccountId;
@@ -23,13 +23,13 @@ fn render_account_link(account: Id) -> Markup {
     show::account_with_holder(AccountId::new(account.0))
 }
 
-fn register_link(account: Id, label: &str) -> Markup {
+fn account_security_link(account: Id, label: &str) -> Markup {
     show::render_link(&format!("/console/accounts/{}/security", format_id(account.0)), label)
 }
 
-pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
+pub(super) async fn loan_security_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
-    let loan = path_id(&loan_param)?;
+    let loan = parse_path_id(&loan_param)?;
     let found = session
         .query_ledger(move |books| books.run_report(report_query::LoanSecurity(vec![loan])))
         .await?
@@ -65,7 +65,7 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
         (render_labelled_values(&parties))
         (layout::render_action_row(&html! {
             @if security.principal.0 > 0 || security.overdue.0 > 0 { (render_permitted_forms(&session, &commands, &loan_preset_fields(&security), &[])) }
-            (register_link(security.account_id, strings.account_security))
+            (account_security_link(security.account_id, strings.account_security))
         }))
         h2 { (strings.guarantors) }
         (render_guarantors(&session, &security))
@@ -98,8 +98,8 @@ fn render_guarantors(session: &Session, security: &LoanSecurityResponse) -> Mark
                 .map(|sum| html! { (money(security.ledger, sum.0)) }),
         );
         cells.push(html! { div.toolbar {
-            @if security.overdue.0 > 0 { (row_action(session, MicrofinanceForm::CallGuarantee, &subject)) }
-            (row_action(session, MicrofinanceForm::ReleaseGuarantee, &subject))
+            @if security.overdue.0 > 0 { (render_row_action(session, MicrofinanceForm::CallGuarantee, &subject)) }
+            (render_row_action(session, MicrofinanceForm::ReleaseGuarantee, &subject))
         } });
         cells
     };
@@ -122,19 +122,19 @@ fn render_pledges(session: &Session, security: &LoanSecurityResponse) -> Markup 
             ("collateral_id", format_id(pledge.collateral_id.0)),
         ]);
         vec![
-            register_link(pledge.owner_account_id, &format_id(pledge.collateral_id.0)),
+            account_security_link(pledge.owner_account_id, &format_id(pledge.collateral_id.0)),
             render_account_link(pledge.owner_account_id),
             html! { (money(security.ledger, pledge.amount.0)) },
             html! { (money(security.ledger, pledge.cover.0)) },
-            row_action(session, MicrofinanceForm::ReleaseCollateral, &subject),
+            render_row_action(session, MicrofinanceForm::ReleaseCollateral, &subject),
         ]
     };
     render_stacking_table(&columns, &security.pledges.iter().map(row).collect::<Vec<_>>())
 }
 
-pub(super) async fn account_page(session: Session, Path(account_param): Path<String>) -> PageResult {
+pub(super) async fn account_security_page(session: Session, Path(account_param): Path<String>) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
-    let account = AccountId::new(path_id(&account_param)?);
+    let account = AccountId::new(parse_path_id(&account_param)?);
     let found = session
         .query_ledger(move |books| books.run_report(report_query::AccountSecurity(account)))
         .await?
@@ -188,7 +188,7 @@ fn render_collateral_register(session: &Session, ledger: u32, collateral: &[Coll
     let row = |item: &CollateralResponse| {
         vec![
             html! { (format_id(item.collateral_id.0)) },
-            html! { (collateral_kind(&item.kind)) },
+            html! { (collateral_kind_label(&item.kind)) },
             html! { (money(ledger, item.value.0)) },
             html! { span.bad-word[item.pledged > item.value] { (money(ledger, item.pledged.0)) } },
             html! { @for pledge in &item.pledges { div { (show::loan_link(pledge.loan_id.0)) " " (money(ledger, pledge.amount.0)) } } },

@@ -23,7 +23,7 @@ fn render_loan_status(loan: &TakingsLoanResponse) -> Markup {
     }
 }
 
-pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanResponse) -> Markup {
+pub(in crate::staff) fn takings_loan_page(session: &Session, loan: &TakingsLoanResponse) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
     let amount = |sum: MinorUnits| html! { (money(loan.ledger, sum.0)) };
     let unless_zero = |sum: MinorUnits| html! { @if sum.0 != 0 { (amount(sum)) } };
@@ -87,7 +87,7 @@ pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanRespon
     layout::render_page(session, &format!("{} {}", staff.loan, format_id(loan.id.0)), &body)
 }
 
-fn loan_table(loans: &[TakingsLoanResponse]) -> Markup {
+fn takings_loan_table(loans: &[TakingsLoanResponse]) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
     let columns = [
         TableColumn::Text(staff.loan),
@@ -113,7 +113,10 @@ fn loan_table(loans: &[TakingsLoanResponse]) -> Markup {
 }
 
 /// Renders a customer's takings loans, and for each account the form for a new one and a link to its security.
-pub(in crate::staff) async fn customer_section(session: &Session, accounts: &[Account]) -> Markup {
+pub(in crate::staff) async fn render_customer_takings_loans(
+    session: &Session,
+    accounts: &[Account],
+) -> Markup {
     let strings = &session.messages().servicing;
     let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
     let found = session.query_ledger(move |books| takings::takings_loans_of_accounts(books, &ids)).await;
@@ -121,7 +124,7 @@ pub(in crate::staff) async fn customer_section(session: &Session, accounts: &[Ac
     let products = if may_lend { product_choices(session).await } else { Vec::new() };
     html! {
         @match &found {
-            Ok(loans) => { @if !loans.is_empty() { h2 { (strings.takings_loans) } (loan_table(loans)) } },
+            Ok(loans) => { @if !loans.is_empty() { h2 { (strings.takings_loans) } (takings_loan_table(loans)) } },
             Err(error) => (show::unavailable_section(error)),
         }
         @for account in accounts {

@@ -1,8 +1,10 @@
 //! The management dashboard: the size, growth and quality of the loan portfolio on one page. It needs no access
 //! to customers.
 
-use super::quality::{group_table, render_trend_charts, report_ledger_codes, rows_by_date};
-use super::{CHART_MONTHS, format_hundredths, format_optional_percent, parse_percent_hundredths};
+use super::quality::{render_quality_by_group, render_trend_charts, report_ledger_codes, rows_by_date};
+use super::{
+    CHART_MONTHS, format_basis_points_as_percent, format_optional_percent, parse_percent_hundredths,
+};
 use crate::components::{StatusTone, render_badge, render_share_bar, render_toolbar};
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
@@ -52,7 +54,7 @@ fn load(books: &dyn Connection) -> Result<DashboardReports, ConnectionError> {
 pub(super) async fn dashboard_page(session: Session) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().reports);
     let found = session.cached_aggregate("dashboard", FreshnessPolicy::UntilChanged, load).await?;
-    let body = show::cached_aggregate("dashboard", &found, |dashboard| {
+    let body = show::render_cached_aggregate("dashboard", &found, |dashboard| {
         html! {
             @if dashboard.history.rows.is_empty() { p { (staff.no_loans) } }
             @for ledger in report_ledger_codes(&dashboard.history) { (currency_section(dashboard, ledger)) }
@@ -79,8 +81,8 @@ fn currency_section(dashboard: &DashboardReports, ledger: u32) -> Markup {
         h2 { (staff.ageing) }
         (render_ageing_table(now))
         h2 { (strings.by_product) }
-        (group_table(GroupBy::Product, &dashboard.by_product, ledger))
-        @if has_branches { h2 { (strings.by_branch) } (group_table(GroupBy::Branch, &dashboard.by_branch, ledger)) }
+        (render_quality_by_group(GroupBy::Product, &dashboard.by_product, ledger))
+        @if has_branches { h2 { (strings.by_branch) } (render_quality_by_group(GroupBy::Branch, &dashboard.by_branch, ledger)) }
     }
 }
 
@@ -99,8 +101,10 @@ fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityR
     let risk = |of: fn(&QualityRow) -> Option<&str>| {
         let note = before.map(|before| {
             let difference = parse_percent_hundredths(of(now)) - parse_percent_hundredths(of(before));
-            let size =
-                fill!(strings.points, points = format_hundredths(difference.abs()).trim_end_matches(" %"));
+            let size = fill!(
+                strings.points,
+                points = format_basis_points_as_percent(difference.abs()).trim_end_matches(" %")
+            );
             change(if difference > 0 { StatusTone::Bad } else { StatusTone::Good }, difference, &size)
         });
         noted(&format_optional_percent(of(now)), note)

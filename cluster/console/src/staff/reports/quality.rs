@@ -1,7 +1,8 @@
 //! Portfolio quality: portfolio at risk and the collection rate, by group and over time.
 
 use super::{
-    format_hundredths, format_optional_percent, group_heading, group_name, parse_percent_hundredths, row_date,
+    format_basis_points_as_percent, format_optional_percent, group_heading, group_name,
+    parse_percent_hundredths, row_date,
 };
 use crate::charts::{self, Chart, Series};
 use crate::i18n::MessageCatalog;
@@ -18,7 +19,7 @@ pub(super) fn render(by: GroupBy, groups: &PortfolioQuality, history: &Portfolio
         @if groups.rows.is_empty() { p.quiet { (strings.no_data) } }
         @for ledger in report_ledger_codes(groups) {
             h2 { (currency(ledger)) }
-            (group_table(by, groups, ledger))
+            (render_quality_by_group(by, groups, ledger))
             p.quiet { (strings.quality_help) }
             (render_trend_charts(history, ledger))
         }
@@ -37,7 +38,7 @@ pub(super) fn rows_by_date(report: &PortfolioQuality, ledger: u32) -> Vec<&Quali
     rows
 }
 
-pub(super) fn group_table(by: GroupBy, report: &PortfolioQuality, ledger: u32) -> Markup {
+pub(super) fn render_quality_by_group(by: GroupBy, report: &PortfolioQuality, ledger: u32) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let columns = [
         TableColumn::Text(if by == GroupBy::Total { staff.portfolio } else { group_heading(by) }),
@@ -93,7 +94,7 @@ pub(super) fn render_trend_charts(history: &PortfolioQuality, ledger: u32) -> Ma
     };
     html! { div.charts {
         (charts::render_line_chart(&size))
-        (charts::render_line_chart(&Chart { title: strings.portfolio_at_risk, series: &risk, format_value: &format_hundredths, ..size }))
+        (charts::render_line_chart(&Chart { title: strings.portfolio_at_risk, series: &risk, format_value: &format_basis_points_as_percent, ..size }))
         (charts::render_bar_chart(&Chart { title: strings.monthly_disbursements, labels: &months, series: &disbursed, ..size }))
         (charts::render_bar_chart(&Chart { title: strings.monthly_collections, labels: &months, series: &collected, ..size }))
     } }

@@ -1,6 +1,8 @@
 //! Vintage curves: the bad share of each month's disbursements, by months on book.
 
-use super::{format_hundredths, format_optional_percent, parse_percent_hundredths, render_report_sections};
+use super::{
+    format_basis_points_as_percent, format_optional_percent, parse_percent_hundredths, render_report_sections,
+};
 use crate::charts::{self, Chart, Series};
 use crate::i18n::MessageCatalog;
 use crate::layout::{TableColumn, render_scrolling_table};
@@ -48,7 +50,7 @@ fn render_vintage_section(ledger: u32, points: &[&VintagePoint]) -> Markup {
         head.into_iter().chain((0..=oldest).map(cell)).collect()
     });
     html! {
-        (charts::render_line_chart(&Chart { title: strings.bad_share, labels: &labels, series: &series, format_value: &format_hundredths, has_table: true }))
+        (charts::render_line_chart(&Chart { title: strings.bad_share, labels: &labels, series: &series, format_value: &format_basis_points_as_percent, has_table: true }))
         (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))
     }
 }

@@ -13,9 +13,9 @@ pub use fen_accounting::PostingSide;
 pub use fen_accounting::voucher::{Voucher, VoucherLine};
 
 /// The chart of accounts, in the files directory.
-const CHART_FILE: &str = "chart.toml";
+const CHART_OF_ACCOUNTS_FILE: &str = "chart.toml";
 
-fn order_error(error: CommandError) -> ServiceError {
+fn command_to_service_error(error: CommandError) -> ServiceError {
     match error {
         CommandError::Books(error) => error.into(),
         CommandError::Field { .. } => ServiceError::invalid_request(error.to_string()),
@@ -23,7 +23,7 @@ fn order_error(error: CommandError) -> ServiceError {
     }
 }
 
-fn accounting_error(error: AccountingError) -> ServiceError {
+fn accounting_to_service_error(error: AccountingError) -> ServiceError {
     match error {
         AccountingError::Books(error) => error.into(),
         AccountingError::Rejected { .. } => ServiceError::invalid_request(error.to_string()),
@@ -49,52 +49,57 @@ fn statements_json(statements: &[FinancialStatement]) -> Value {
 impl UserWorkflows {
     fn load_chart_of_accounts(&self) -> Result<Chart, ServiceError> {
         let missing = || {
-            ServiceError::invalid_request(format!("the node's files directory has no readable {CHART_FILE}"))
+            ServiceError::invalid_request(format!(
+                "the node's files directory has no readable {CHART_OF_ACCOUNTS_FILE}"
+            ))
         };
-        let path = self.directory.as_ref().ok_or_else(missing)?.join(CHART_FILE);
+        let path = self.directory.as_ref().ok_or_else(missing)?.join(CHART_OF_ACCOUNTS_FILE);
         let text = fen_tabular::read_document_file(&path).map_err(|_| missing())?;
         Chart::parse(&text).map_err(|errors| {
             let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
-            ServiceError::invalid_request(format!("{CHART_FILE}: {}", errors.join("; ")))
+            ServiceError::invalid_request(format!("{CHART_OF_ACCOUNTS_FILE}: {}", errors.join("; ")))
         })
     }
 
     /// Posts a journal voucher, and returns its id and status.
     pub fn post_voucher(&self, voucher: &Voucher) -> Result<Value, ServiceError> {
         let outcome = voucher::post_voucher(&*self.user.books, self.user.customers.as_deref(), voucher);
-        Ok(json!({"id": voucher.id.to_string(), "status": outcome.map_err(order_error)?.status}))
+        Ok(json!({"id": voucher.id.to_string(), "status": outcome.map_err(command_to_service_error)?.status}))
     }
 
     /// Reverses a journal voucher, and returns the reversal's id and status.
     pub fn reverse_voucher(&self, id: u128) -> Result<Value, ServiceError> {
-        let (reversal, outcome) = voucher::reverse_voucher(&*self.user.books, id).map_err(order_error)?;
+        let (reversal, outcome) =
+            voucher::reverse_voucher(&*self.user.books, id).map_err(command_to_service_error)?;
         Ok(json!({"id": reversal.to_string(), "status": outcome.status}))
     }
 
     /// Lists the journal vouchers of a period.
     pub fn list_vouchers(&self, first: Day, last: Day) -> Result<Value, ServiceError> {
         let posted = voucher::list_vouchers(&*self.user.books, self.user.customers.as_deref(), first, last);
-        let vouchers: Vec<Value> = posted.map_err(order_error)?.iter().map(PostedVoucher::to_json).collect();
+        let vouchers: Vec<Value> =
+            posted.map_err(command_to_service_error)?.iter().map(PostedVoucher::to_json).collect();
         Ok(json!({ "vouchers": vouchers }))
     }
 
     /// Returns the balance sheets at the end of a day.
     pub fn balance_sheet(&self, as_of: Day) -> Result<Value, ServiceError> {
         let sheets = named::balance_sheet(&*self.user.books, &self.load_chart_of_accounts()?, as_of);
-        Ok(statements_json(&sheets.map_err(accounting_error)?))
+        Ok(statements_json(&sheets.map_err(accounting_to_service_error)?))
     }
 
     /// Returns the income statements of a period.
     pub fn income_statement(&self, first: Day, last: Day) -> Result<Value, ServiceError> {
         let statements =
             named::income_statement(&*self.user.books, &self.load_chart_of_accounts()?, first, last);
-        Ok(statements_json(&statements.map_err(accounting_error)?))
+        Ok(statements_json(&statements.map_err(accounting_to_service_error)?))
     }
 
     /// Returns the journal of a closed day.
     pub fn daily_journal(&self, day: Day) -> Result<Value, ServiceError> {
         let chart = self.load_chart_of_accounts()?;
-        let journal = journal::build_day_journal(&*self.user.books, &chart, day).map_err(accounting_error)?;
+        let journal = journal::build_day_journal(&*self.user.books, &chart, day)
+            .map_err(accounting_to_service_error)?;
         let lines = journal.lines(&chart).into_iter().map(|line| {
             json!({
                 "entry": line.entry, "ledger": line.ledger, "branch": line.branch, "number": line.number,

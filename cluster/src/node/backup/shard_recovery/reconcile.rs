@@ -66,7 +66,11 @@ pub(super) struct UnreconciledTransfer {
 
 /// Returns the versions, grants and products that the directory delivered to a shard between two points in time. The
 /// reconciler would not send them again.
-pub(super) fn directory_updates(group: u32, earlier: &Directory, now: &Directory) -> Vec<PackedCommand> {
+pub(super) fn directory_update_commands(
+    group: u32,
+    earlier: &Directory,
+    now: &Directory,
+) -> Vec<PackedCommand> {
     let (Some(before), Some(shard)) = (earlier.shard_entry(GroupId(group)), now.shard_entry(GroupId(group)))
     else {
         return Vec::new();
@@ -163,7 +167,7 @@ fn with_fixed_amount(transfer: &Transfer, amount: Amount) -> Transfer {
     Transfer { amount, flags: transfer.flags.without(BALANCING_FLAGS), ..*transfer }
 }
 
-fn as_requested(transfer: &Transfer) -> Transfer {
+fn to_original_request(transfer: &Transfer) -> Transfer {
     Transfer {
         flags: transfer.flags.without(TransferFlags::TO_OTHER_SHARD),
         timestamp: Timestamp::ZERO,
@@ -243,7 +247,7 @@ impl ReconciliationAttempt<'_> {
             .and_then(|decision| decision.status())
             .ok_or_else(|| rejected_step_error("in", transfer.id))?;
         self.record_transfer_outcome(
-            RecoveredTransfer { transfer: as_requested(&requested), is_outgoing: false, suspense },
+            RecoveredTransfer { transfer: to_original_request(&requested), is_outgoing: false, suspense },
             status,
         );
         Ok(())
@@ -259,8 +263,10 @@ impl ReconciliationAttempt<'_> {
             return Ok(());
         }
         let is_reservation = transfer.flags.contains(TransferFlags::PENDING);
-        let requested =
-            as_requested(&with_fixed_amount(transfer, if is_reservation { transfer.amount } else { amount }));
+        let requested = to_original_request(&with_fixed_amount(
+            transfer,
+            if is_reservation { transfer.amount } else { amount },
+        ));
         let suspense = self.substitutes.get(&transfer.id).copied();
         let event = suspense.map_or(requested, |(debit_account_id, _)| Transfer {
             debit_account_id,

@@ -57,7 +57,7 @@ impl<'a> StepCollector<'a> {
     }
 
     /// Returns whether the lost shard serves an account, which was on shard `then` when the transfer started.
-    fn is_lost(&self, account: AccountId, then: u32) -> bool {
+    fn is_on_lost_shard(&self, account: AccountId, then: u32) -> bool {
         match home(account) {
             Home::Slot(slot) => self.directory.shard_of_slot(slot) == Some(GroupId(self.lost)),
             Home::Everywhere | Home::Inherited => then == self.lost,
@@ -71,19 +71,19 @@ impl<'a> StepCollector<'a> {
         position: LogPosition,
         batch: &EntryBatch,
     ) -> io::Result<()> {
-        let time = entry_batch::log_time(&batch.body);
+        let time = entry_batch::entry_batch_log_time(&batch.body);
         if time <= self.after {
             return machine.apply(position, batch, ResponseRecipient::Discard).map(drop);
         }
         let commands = entry_batch::unpack_entry_batch(batch.body.clone()).map_err(io::Error::other)?;
         // These commands remove the transfers that they refer to.
         for command in &commands {
-            self.add_outcomes(machine.books(), command, time);
+            self.add_steps_from_outcomes(machine.books(), command, time);
         }
         let responses =
             entry_batch::split_responses(machine.apply(position, batch, ResponseRecipient::Client)?.0);
         for (command, response) in commands.iter().zip(responses.unwrap_or_default()) {
-            let body = command.body.get(steps::HEADER_BYTES..).unwrap_or_default();
+            let body = command.body.get(steps::STEP_HEADER_BYTES..).unwrap_or_default();
             if command.kind == kind::END_LEG_ON_TARGET {
                 self.steps.extend(
                     decode_unaligned_records::<LegEnd>(body)
@@ -91,12 +91,12 @@ impl<'a> StepCollector<'a> {
                         .map(|end| (time, ObservedStep::Ended(end))),
                 );
             } else if [kind::APPLY_LEG_ON_TARGET, kind::ABANDON_LEG_ON_TARGET].contains(&command.kind) {
-                let (source, target) = steps::shard_pair(&command.body);
+                let (source, target) = steps::decode_source_and_target(&command.body);
                 for (transfer, decision) in decode_unaligned_records::<Transfer>(body)
                     .into_iter()
                     .zip(decode_unaligned_records::<LegDecision>(&response))
                 {
-                    if is_accepted(&decision) && self.is_lost(transfer.debit_account_id, source) {
+                    if is_accepted(&decision) && self.is_on_lost_shard(transfer.debit_account_id, source) {
                         self.steps
                             .push((time, ObservedStep::Sent { target, transfer, amount: decision.amount }));
                     }
@@ -106,7 +106,7 @@ impl<'a> StepCollector<'a> {
         Ok(())
     }
 
-    fn add_outcomes(&mut self, books: &ShardLedger, command: &PackedCommand, time: u64) {
+    fn add_steps_from_outcomes(&mut self, books: &ShardLedger, command: &PackedCommand, time: u64) {
         let open = |id: TransferId| books.cross_shard_transfers().get(id);
         if command.kind == kind::DECIDE_ON_SOURCE {
             for decision in
@@ -126,7 +126,7 @@ impl<'a> StepCollector<'a> {
     }
 
     /// Adds the steps that a shard is still waiting for. The lost shard may have taken them, and spent the money.
-    pub(super) fn add_open(&mut self, books: &ShardLedger) {
+    pub(super) fn add_awaited_steps(&mut self, books: &ShardLedger) {
         for open in books.cross_shard_transfers().iter() {
             self.add_next_step(books, open, None, u64::MAX);
         }
@@ -149,7 +149,7 @@ impl<'a> StepCollector<'a> {
             CrossShardStage::Voiding => ObservedStep::EndedLeg { pair, end: LegEnd::void(transfer.id) },
             CrossShardStage::Reserved => return,
         };
-        if self.is_lost(transfer.credit_account_id, open.target) {
+        if self.is_on_lost_shard(transfer.credit_account_id, open.target) {
             self.steps.push((time, step));
         }
     }

@@ -7,7 +7,7 @@ use fen_book::purpose::rule::SpendingRule;
 
 /// Returns whether `new` relaxes the account's current rule on business date `today`. A new rule starts with
 /// nothing spent, so its totals are compared with what remains of the current ones.
-pub(super) fn is_relaxed(current: &AccountRestrictions, new: &SpendingRule, today: i32) -> bool {
+pub(super) fn relaxes_spending_rule(current: &AccountRestrictions, new: &SpendingRule, today: i32) -> bool {
     let Some(old) = current.rule.as_ref().filter(|old| *old != new) else { return false };
     let is_raised = |old: Option<Amount>, used: u128, new: Option<Amount>| {
         old.is_some_and(|old| new.is_none_or(|new| new.get() > old.get().saturating_sub(used)))

@@ -26,7 +26,7 @@ fn parse_principal(name: &str) -> Principal {
     name.parse().unwrap()
 }
 
-fn new_ledger(behaviour: u16) -> ShardLedger {
+fn new_test_ledger(behaviour: u16) -> ShardLedger {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     for directory in ["checkpoint", "journal"] {
         disk.create_dir(Path::new(directory)).unwrap();
@@ -53,7 +53,7 @@ impl GrantsFixture {
     fn with_behaviour(behaviour: u16) -> Self {
         let mut bank = Self {
             access: AccessControl::default(),
-            ledger: new_ledger(behaviour),
+            ledger: new_test_ledger(behaviour),
             now: SECOND_NS,
             transfers: 0,
         };
@@ -183,7 +183,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
 
     // The admitting node has newer grants than the shard, so the caller's grant may still be in flight.
     let grants_version = bank.ledger.grants().version() + 1;
-    assert_eq!(&bank.submit_payment("person/new", 5, grants_version)[..], WRONG_SHARD);
+    assert_eq!(&bank.submit_payment("person/new", 5, grants_version)[..], WRONG_SHARD_RESPONSE);
     let order = AccessCommand::Revoke { principal: parse_principal("chief"), role: None };
     let proposal = fen_access::Proposal::new(
         Operation::Grant,
@@ -533,7 +533,7 @@ fn rejection_is_distinguishable_from_other_responses() {
     assert_eq!(parse_rejection(&response), Some(rejection.to_string()));
     for other in [
         &b""[..],
-        WRONG_SHARD,
+        WRONG_SHARD_RESPONSE,
         &[FORBIDDEN_RESPONSE_TAG],
         &[FORBIDDEN_RESPONSE_TAG; 16],
         &[FORBIDDEN_RESPONSE_TAG; 160],

@@ -3,14 +3,14 @@
 use super::*;
 use crate::shard::cross_shard_transfer::steps::LegDecision;
 
-fn newest_bank() -> TestBank {
+fn test_bank_with_newest_behaviour() -> TestBank {
     let mut bank = TestBank::new();
     bank.apply(0, kind::ACTIVATE_BEHAVIOUR, &Behaviour::NEWEST.get().to_le_bytes());
     bank
 }
 
 /// Returns a customer who stays and one who moves.
-fn separated_customers() -> [AccountId; 2] {
+fn staying_and_moving_customers() -> [AccountId; 2] {
     [false, true].map(|moves| {
         (0..CUSTOMER_COUNT).map(customer_account_id).find(|id| moving_slots().holds(*id) == moves).unwrap()
     })
@@ -18,9 +18,9 @@ fn separated_customers() -> [AccountId; 2] {
 
 #[test]
 fn rejection_for_a_held_id_stays_final_after_a_split() {
-    let ([stays, moves], remote) = (separated_customers(), customer_account_id(99));
+    let ([stays, moves], remote) = (staying_and_moving_customers(), customer_account_id(99));
     for (holder, payee) in [(moves, stays), (stays, moves)] {
-        let mut bank = newest_bank();
+        let mut bank = test_bank_with_newest_behaviour();
         bank.apply(
             0,
             kind::RESERVE_ON_SOURCE,
@@ -45,7 +45,7 @@ fn rejection_for_a_held_id_stays_final_after_a_split() {
 
 #[test]
 fn split_releases_a_reservation_that_could_fill_the_clearing_account() {
-    let (mut bank, [stays, moves]) = (newest_bank(), separated_customers());
+    let (mut bank, [stays, moves]) = (test_bank_with_newest_behaviour(), staying_and_moving_customers());
     assert_eq!(bank.submit_transfer(sample_transfer(500, BANK_ACCOUNT, stays, 1 << 127)), Status::Created);
     assert_eq!(
         bank.submit_transfer(into_pending_transfer(0, sample_transfer(501, stays, moves, 1 << 127))),

@@ -254,7 +254,7 @@ const fn rule_for_actions(
 }
 
 impl ExpectedStatusRule {
-    const fn cross_shard(self, status: &'static str) -> Self {
+    const fn with_cross_shard_status(self, status: &'static str) -> Self {
         Self { cross_shard: status, ..self }
     }
 }
@@ -286,7 +286,7 @@ const EXPECTED_STATUS_RULES: &[ExpectedStatusRule] = &[
         "customer_is_closed",
         "a closed customer cannot start anything new",
     )
-    .cross_shard("exceeds_credits"),
+    .with_cross_shard_status("exceeds_credits"),
     rule_for_kinds(&[CustomerClosed, Empty], &[Pays], "exceeds_credits", "she has no funds"),
     rule_for_kinds(
         &[AccountClosed],
@@ -352,21 +352,21 @@ const EXPECTED_STATUS_RULES: &[ExpectedStatusRule] = &[
         "debit_account_is_dormant",
         "a dormant account can receive but not pay",
     )
-    .cross_shard("created"),
+    .with_cross_shard_status("created"),
     rule_for_actions(
         &[Blocked, Deceased],
         &[CustomerAction::SellPart, CustomerAction::PassPart],
         "customer_may_not_pay",
         "a customer who may not pay may not assign a receivable",
     )
-    .cross_shard("created"),
+    .with_cross_shard_status("created"),
     rule_for_actions(
         &[Held],
         &[CustomerAction::SellPart, CustomerAction::PassPart],
         "exceeds_holds",
         "all of her assets are held",
     )
-    .cross_shard("created"),
+    .with_cross_shard_status("created"),
     // Reservations.
     rule_for_actions(
         &[AccountClosed],
@@ -646,11 +646,11 @@ fn expected_changes(operation: CustomerAction, condition: CustomerCondition) -> 
     }
 }
 
-fn run_table(topology: ShardTopology, anna_moves: bool) {
+fn check_expected_status_table(topology: ShardTopology, anna_moves: bool) {
     for condition in CUSTOMER_CONDITIONS {
         for operation in ACTIONS.iter().copied() {
             let mut cluster = OperationFixture::new(topology, anna_moves);
-            cluster.set_up(operation);
+            cluster.set_up_prerequisites(operation);
             if !cluster.establish_condition(condition, operation) {
                 continue;
             }
@@ -699,17 +699,17 @@ fn run_table(topology: ShardTopology, anna_moves: bool) {
 
 #[test]
 fn every_operation_and_condition_on_one_book() {
-    run_table(ShardTopology::OneBook, false);
+    check_expected_status_table(ShardTopology::OneBook, false);
 }
 
 #[test]
 fn every_operation_and_condition_on_two_shards() {
-    run_table(ShardTopology::TwoShards, false);
-    run_table(ShardTopology::TwoShards, true);
+    check_expected_status_table(ShardTopology::TwoShards, false);
+    check_expected_status_table(ShardTopology::TwoShards, true);
 }
 
 #[test]
 fn every_operation_and_condition_across_a_split() {
-    run_table(ShardTopology::SplitMidway, false);
-    run_table(ShardTopology::SplitMidway, true);
+    check_expected_status_table(ShardTopology::SplitMidway, false);
+    check_expected_status_table(ShardTopology::SplitMidway, true);
 }

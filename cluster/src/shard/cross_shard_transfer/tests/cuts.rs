@@ -6,7 +6,8 @@ use crate::shard::books::cut::CutContent;
 
 /// Returns the first shard's only transfer in flight, and the second shard's clock.
 fn in_flight_and_target_clock(environment: &CrossShardFixture) -> (InFlightTransfer, u64) {
-    let part = |shard| environment.shard_books(shard).cut_part(&CutRequest::default(), CutContent::Totals);
+    let part =
+        |shard| environment.shard_books(shard).state_at_cut(&CutRequest::default(), CutContent::Totals);
     (part(1).unwrap().in_flight[0], part(2).unwrap().clock)
 }
 
@@ -15,13 +16,13 @@ fn payer_and_payee_amounts(
     environment: &CrossShardFixture,
     (at_payer, clock): (InFlightTransfer, u64),
 ) -> [u128; 4] {
-    let at_payee = environment.shard_books(2).payee_side(&at_payer, clock).unwrap();
+    let at_payee = environment.shard_books(2).with_payee_amounts(&at_payer, clock).unwrap();
     [at_payer.pending, at_payer.posted, at_payee.pending, at_payee.posted].map(records::wide)
 }
 
 #[test]
 fn both_sides_are_reported_as_of_the_cut() {
-    let payment = plain_transfer(50, customer_account_id(1, 0), customer_account_id(2, 0), 40);
+    let payment = sample_transfer(50, customer_account_id(1, 0), customer_account_id(2, 0), 40);
     for mut environment in [CrossShardFixture::new(), CrossShardFixture::with_newest_behaviour()] {
         environment.reserve_on_source(1, &[steps::mark_cross_shard(&payment, 2)]);
         let before = in_flight_and_target_clock(&environment);
@@ -40,7 +41,7 @@ fn both_sides_are_reported_as_of_the_cut() {
     assert_eq!(
         environment.reserve_on_source(
             2,
-            &[plain_transfer(taken, customer_account_id(2, 1), customer_account_id(2, 2), 1)]
+            &[sample_transfer(taken, customer_account_id(2, 1), customer_account_id(2, 2), 1)]
         )[0]
         .0,
         Status::Created
@@ -52,7 +53,7 @@ fn both_sides_are_reported_as_of_the_cut() {
     environment.run_pending_steps();
     let post = Transfer {
         pending_id: payment.id,
-        ..plain_transfer(51, customer_account_id(1, 0), AccountId::ZERO, 30)
+        ..sample_transfer(51, customer_account_id(1, 0), AccountId::ZERO, 30)
     };
     environment.reserve_on_source(1, &[with_flags(TransferFlags::POST_PENDING_TRANSFER, post)]);
     let before = in_flight_and_target_clock(&environment);
@@ -70,7 +71,7 @@ fn unrelated_transfer_with_the_same_id_is_not_a_credit() {
     environment.reserve_on_source(
         3,
         &[steps::mark_cross_shard(
-            &plain_transfer(50, customer_account_id(3, 0), customer_account_id(2, 0), 7),
+            &sample_transfer(50, customer_account_id(3, 0), customer_account_id(2, 0), 7),
             2,
         )],
     );
@@ -78,7 +79,7 @@ fn unrelated_transfer_with_the_same_id_is_not_a_credit() {
     environment.reserve_on_source(
         1,
         &[steps::mark_cross_shard(
-            &plain_transfer(50, customer_account_id(1, 0), customer_account_id(2, 0), 40),
+            &sample_transfer(50, customer_account_id(1, 0), customer_account_id(2, 0), 40),
             2,
         )],
     );

@@ -23,7 +23,7 @@ fn record_count(environment: &CrossShardFixture, shard: u32) -> usize {
 fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     let mut environment = CrossShardFixture::with_newest_behaviour();
     let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
-    let transfer = Transfer { user_data_128: 17, ..plain_transfer(50, anna, bea, 400) };
+    let transfer = Transfer { user_data_128: 17, ..sample_transfer(50, anna, bea, 400) };
     let before = [1, 2].map(|shard| record_count(&environment, shard));
     environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]);
     let account = |environment: &CrossShardFixture, shard, id| {
@@ -35,9 +35,9 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     let position = environment.shard_books(1).shard().book().position(anna).unwrap();
     assert_eq!(position.pendings.iter().map(|open| open.id).collect::<Vec<_>>(), [transfer.id]);
     // Funds in flight cannot be spent, and their id cannot be reused.
-    let too_much = plain_transfer(51, anna, customer_account_id(1, 1), 601);
+    let too_much = sample_transfer(51, anna, customer_account_id(1, 1), 601);
     assert_eq!(environment.reserve_on_source(1, &[too_much])[0].0, Status::ExceedsCredits);
-    let other = plain_transfer(50, customer_account_id(1, 1), customer_account_id(1, 2), 1);
+    let other = sample_transfer(50, customer_account_id(1, 1), customer_account_id(1, 2), 1);
     assert_eq!(environment.reserve_on_source(1, &[other])[0].0, Status::ExistsWithDifferentDebitAccountId);
     assert_eq!(environment.shard_books(1).shard().audit().faults, Vec::<String>::new());
     assert_eq!(
@@ -48,7 +48,9 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     environment.run_pending_steps();
     let recorded = |shard| Transfer {
         timestamp: Timestamp::ZERO,
-        ..as_submitted(&environment.shard_books(shard).shard().find_record(transfer.id).unwrap().unwrap())
+        ..to_submitted_transfer(
+            &environment.shard_books(shard).shard().find_record(transfer.id).unwrap().unwrap(),
+        )
     };
     assert_eq!([recorded(1), recorded(2)], [transfer; 2], "from payer to payee, on both sides");
     assert_eq!(record_count(&environment, 2), before[1] + 1);
@@ -81,9 +83,9 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
     let (anna, missing) = (customer_account_id(1, 0), customer_account_id(2, CUSTOMERS_PER_SHARD + 7));
     let in_dollars = customer_account_id(2, CUSTOMERS_PER_SHARD - 1);
     let cases = [
-        (plain_transfer(60, anna, missing, 10), Status::CreditAccountNotFound, Status::IdAlreadyFailed),
+        (sample_transfer(60, anna, missing, 10), Status::CreditAccountNotFound, Status::IdAlreadyFailed),
         (
-            plain_transfer(61, anna, in_dollars, 10),
+            sample_transfer(61, anna, in_dollars, 10),
             Status::AccountsMustHaveTheSameLedger,
             Status::AccountsMustHaveTheSameLedger,
         ),
@@ -113,7 +115,7 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
 fn payment_is_aborted_unless_already_credited() {
     let mut environment = CrossShardFixture::with_newest_behaviour();
     let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
-    let (fails, arrives) = (plain_transfer(90, anna, bea, 400), plain_transfer(91, anna, bea, 100));
+    let (fails, arrives) = (sample_transfer(90, anna, bea, 400), sample_transfer(91, anna, bea, 100));
     environment
         .reserve_on_source(1, &[steps::mark_cross_shard(&fails, 2), steps::mark_cross_shard(&arrives, 2)]);
     let sent = [fails, arrives].map(|transfer| {
@@ -148,14 +150,14 @@ fn clients_cannot_set_cross_shard_flags() {
     let mut environment = CrossShardFixture::with_newest_behaviour();
     let (anna, bea) = (customer_account_id(1, 0), customer_account_id(2, 0));
     for flag in [TransferFlags::TO_OTHER_SHARD, TransferFlags::FROM_OTHER_SHARD] {
-        let local = with_flags(flag, plain_transfer(70, anna, customer_account_id(1, 1), 1));
-        let across = steps::mark_cross_shard(&with_flags(flag, plain_transfer(71, anna, bea, 1)), 2);
-        let valid = steps::mark_cross_shard(&plain_transfer(72 + u128::from(flag.bits()), anna, bea, 1), 2);
+        let local = with_flags(flag, sample_transfer(70, anna, customer_account_id(1, 1), 1));
+        let across = steps::mark_cross_shard(&with_flags(flag, sample_transfer(71, anna, bea, 1)), 2);
+        let valid = steps::mark_cross_shard(&sample_transfer(72 + u128::from(flag.bits()), anna, bea, 1), 2);
         let response = environment.reserve_on_source(1, &[local, across, valid]);
         let rejected = (Status::ReservedFlag, EventDisposition::Final);
         assert_eq!(response, [rejected, rejected, (Status::Created, EventDisposition::InFlight)]);
         let post =
-            with_flags(flag.with(TransferFlags::POST_PENDING_TRANSFER), plain_transfer(73, anna, bea, 1));
+            with_flags(flag.with(TransferFlags::POST_PENDING_TRANSFER), sample_transfer(73, anna, bea, 1));
         assert_eq!(environment.reserve_on_source(1, &[post]), [rejected]);
     }
     environment.run_pending_steps();
@@ -170,7 +172,7 @@ fn history_records_payment_initiator() {
     for (id, name) in [(80, "person/clerk-1"), (81, ""), (82, "person/clerk-2")] {
         let initiator = crate::shard::books::grants::CallerEntry::encode(0, name);
         environment.apply(1, kind::SET_CALLER, &initiator);
-        environment.reserve_on_source(1, &[steps::mark_cross_shard(&plain_transfer(id, anna, bea, 1), 2)]);
+        environment.reserve_on_source(1, &[steps::mark_cross_shard(&sample_transfer(id, anna, bea, 1), 2)]);
     }
     environment.apply(1, kind::SET_CALLER, &[]);
     let mut restored = CrossShardTable::default();

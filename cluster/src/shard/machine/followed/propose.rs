@@ -12,7 +12,7 @@ use futures_util::stream;
 use tokio::task::coop::unconstrained;
 
 /// The maximum number of proposals in flight.
-const IN_FLIGHT_MAX: usize = 32;
+const PROPOSALS_IN_FLIGHT_MAX: usize = 32;
 
 /// Entries of the followed log for a shard's leader to propose.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -65,7 +65,7 @@ where
     // Bypass tokio's cooperative scheduling: after it forces a busy task to yield, it wakes the waiting
     // futures in reverse order.
     let proposals = entries.into_iter().map(|entry| unconstrained(propose(entry)));
-    let mut results = stream::iter(proposals).buffered(IN_FLIGHT_MAX);
+    let mut results = stream::iter(proposals).buffered(PROPOSALS_IN_FLIGHT_MAX);
     while let Some(result) = results.next().await {
         result?;
     }

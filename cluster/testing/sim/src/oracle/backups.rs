@@ -8,7 +8,7 @@ use fen_api::wire::cluster_server::Cluster;
 use fen_api::{records, wire};
 use fen_book::clearing::is_clearing;
 use fen_book::{AccountId, CreateTransferStatus as Status};
-use fen_cluster::gateway::backup_check::open_in_memory;
+use fen_cluster::gateway::backup_check::open_snapshot_in_memory;
 use fen_cluster::shard::books::ShardLedger;
 use fen_cluster::shard::cross_shard_transfer::steps::{self, LegEnd, kind};
 use fen_cluster::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
@@ -25,7 +25,7 @@ pub async fn take_and_check(endpoint: &ClientEndpoint, trace: &RunTrace) -> Resu
     let gateway = &endpoint.gateway;
     let snapshot = Cluster::begin_backup(gateway, Request::new(wire::BackupRequest {})).await;
     let snapshot = snapshot.map_err(|status| status.to_string())?.into_inner();
-    let books = open_in_memory(gateway, &snapshot, ReleaseVersions::NEXT_RELEASE.behaviour)
+    let books = open_snapshot_in_memory(gateway, &snapshot, ReleaseVersions::NEXT_RELEASE.behaviour)
         .await
         .map_err(|error| error.to_string())?;
     trace.record_coverage("backup restored");
@@ -45,7 +45,7 @@ pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &RunTrace) {
     }
     for source in 0..shards.len() {
         for _step in 0..STEPS_MAX {
-            let Some((_, transfer)) = shards[source].due_after(0, 1).pop() else { break };
+            let Some((_, transfer)) = shards[source].due_transfers_after(0, 1).pop() else { break };
             if let Err(fault) = advance_cross_shard_transfer(&mut shards, source, &transfer) {
                 return trace.record_failure(&format!("restored backup: {fault}"));
             }

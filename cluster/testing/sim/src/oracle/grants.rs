@@ -8,7 +8,7 @@
 use crate::clients::{CNY_LEDGER, ClientHistory, decode_transfer_status};
 use crate::trace::RunTrace;
 use fen_book::command::kind;
-use fen_cluster::shard::books::{WRONG_SHARD, parse_rejection};
+use fen_cluster::shard::books::{WRONG_SHARD_RESPONSE, parse_rejection};
 use fen_cluster::shard::cross_shard_transfer::steps;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -35,12 +35,12 @@ impl GrantReader {
             steps::kind::SET_CALLER => {
                 self.caller = String::from_utf8_lossy(body.get(4..).unwrap_or_default()).into_owned();
             }
-            steps::kind::REPLACE_GRANTS if response != WRONG_SHARD => self.apply_grants_update(body),
+            steps::kind::REPLACE_GRANTS if response != WRONG_SHARD_RESPONSE => self.apply_grants_update(body),
             kind::CREATE_TRANSFERS | steps::kind::RESERVE_ON_SOURCE => {
                 let may_pay = !self.is_closed || self.may_pay.get(&self.caller).copied().unwrap_or(false);
                 let rejection = parse_rejection(response);
                 self.rejected += u64::from(rejection.is_some());
-                if !may_pay && rejection.is_none() && response != WRONG_SHARD {
+                if !may_pay && rejection.is_none() && response != WRONG_SHARD_RESPONSE {
                     self.violations
                         .push(format!("{} made a payment without a role that covers it", self.caller));
                 }

@@ -13,7 +13,7 @@ use fen_book::BusinessDate;
 use fen_book::command::kind;
 use fen_cluster::entry_batch;
 use fen_cluster::log_time::LogPrefixScanner;
-use fen_cluster::shard::books::{ShardLedger, WRONG_SHARD, parse_rejection, split_command};
+use fen_cluster::shard::books::{ShardLedger, WRONG_SHARD_RESPONSE, parse_rejection, split_command};
 use fen_cluster::shard::cross_shard_transfer::table::CrossShardTable;
 use fen_cluster::shard::shard_dir::ShardDir;
 use fen_ledger::shard::Shard;
@@ -92,12 +92,12 @@ impl LogRecorder {
         let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
         let entries = || logs.values().flat_map(|log| log.values());
         let times: Vec<u64> =
-            entries().map(|(_, entry_batch)| entry_batch::log_time(&entry_batch.body)).collect();
+            entries().map(|(_, entry_batch)| entry_batch::entry_batch_log_time(&entry_batch.body)).collect();
         let until = times.get(rng.random_index(times.len().max(1))).copied().unwrap_or_default();
         let restore_shard = |shard: u32| {
             let (mut book, mut cut) = (self.initial_state(&logs, shard), LogPrefixScanner::new(until, 0));
             for (index, (_, entry_batch)) in logs.get(&shard).into_iter().flatten() {
-                if !cut.admit_next_entry(entry_batch::log_time(&entry_batch.body)) {
+                if !cut.admit_next_entry(entry_batch::entry_batch_log_time(&entry_batch.body)) {
                     break;
                 }
                 if let Err(fault) =
@@ -157,7 +157,7 @@ fn apply(
         let response = book.apply(entry_batch.timestamp, command.kind, body)?;
         grants.read(command.kind, &command.body, &response);
         // Skip commands that reached the wrong shard and were redirected, and those rejected as unauthorised.
-        if response != WRONG_SHARD && parse_rejection(&response).is_none() {
+        if response != WRONG_SHARD_RESPONSE && parse_rejection(&response).is_none() {
             commands.push(AppliedCommand { kind: command.kind, body: command.body, response });
         }
     }

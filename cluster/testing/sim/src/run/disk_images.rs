@@ -44,7 +44,7 @@ impl SimRun {
         host.image.is_some()
             // Together with a silently corrupted disk, a shard would lose a quorum of its disks.
             && self.sim_cluster.hosts.iter().all(|host| !host.disk_corrupted || !is_member(host.id))
-            && directory.as_ref().is_some_and(|directory| directory.is_identified(NodeId(host.id)))
+            && directory.as_ref().is_some_and(|directory| directory.has_known_data_directory(NodeId(host.id)))
             && self.sim_cluster.hosts.iter().all(|host| host.running.is_some() || !is_member(host.id))
             && self.sim_cluster.last_start.elapsed() > PEER_CONTACT_TIMEOUT
             && self.can_lose_a_voter()

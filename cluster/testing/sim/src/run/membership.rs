@@ -216,7 +216,7 @@ impl SimRun {
         let id = self.sim_cluster.hosts[node].id;
         let directory = self.cluster_directory()?;
         // The identity of its data directory is recorded shortly after it joins.
-        if restarts_empty && !directory.is_identified(NodeId(id)) {
+        if restarts_empty && !directory.has_known_data_directory(NodeId(id)) {
             return None;
         }
         // The plan accounts for a lost node only after the directory has been notified.
@@ -267,7 +267,7 @@ impl SimRun {
         let count = nodes.len();
         nodes.rotate_left(random.checked_rem(count)?);
         nodes.truncate(3);
-        let group = directory.next_shard();
+        let group = directory.next_shard_number();
         Some(OperatorRequest::AddShard(wire::AddShardRequest { group, nodes, from: 0 }))
     }
 
@@ -275,7 +275,7 @@ impl SimRun {
     pub(super) fn update_shard_count(&mut self) {
         let Some(directory) = self.cluster_directory() else { return };
         // An abandoned split uses up a number, and may have converted reservations.
-        let highest = directory.next_shard() - 1;
+        let highest = directory.next_shard_number() - 1;
         if highest > self.sim_cluster.shards {
             if directory.shards.len() > self.sim_cluster.shards as usize {
                 self.trace.record_coverage("shard created by a split");

@@ -167,8 +167,11 @@ impl TwoSiteRun {
         self.supervise_until_condition("the recovered site has no split in progress", is_settled).await?;
         self.supervise_for(Duration::from_secs(1)).await;
         clients.iter().for_each(JoinHandle::abort);
-        let highest =
-            self.cluster_directory_views(1).map(|directory| directory.next_shard() - 1).max().unwrap_or(0);
+        let highest = self
+            .cluster_directory_views(1)
+            .map(|directory| directory.next_shard_number() - 1)
+            .max()
+            .unwrap_or(0);
         self.sites[1].shards = highest;
         self.check_second_site().await
     }
@@ -263,7 +266,7 @@ impl TwoSiteRun {
         let target = RestorePoint { nanoseconds, archive: directory.join("archive") };
         export_disk(&self.archive, &target.archive).map_err(|error| error.to_string())?;
         let site = self.restore_site(directory, |backups, configs| {
-            backup::restore_until(backups, (None, &target), configs, None, &|_progress| {})
+            backup::restore_to_point_in_time(backups, (None, &target), configs, None, &|_progress| {})
         })?;
         let recovered = read_records_from_disk(&site).map_err(|error| error.to_string())?;
         check_prefix(&recovered, &read_live_records(&self.sites[0]).await)?;

@@ -101,7 +101,8 @@ impl WorkList {
         let overdue =
             OverdueLoanSelection { days_min, days_max: query.days_max.unwrap_or(u32::MAX), amount_min, sort };
         let limit = page_size_or_default(query.limit);
-        let page = book.collections().work_list(&query.filter, overdue, (query.after, to_usize(limit)));
+        let page =
+            book.collections().overdue_work_list(&query.filter, overdue, (query.after, to_usize(limit)));
         Self::new(book, sort.name(), limit, &page)
     }
 

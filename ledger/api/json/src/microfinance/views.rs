@@ -3,12 +3,13 @@
 use crate::responses::{Date, Id, MinorUnits, responses};
 use fen_book::loan::view::LoanState;
 use fen_book::microfinance::view::{
-    AccountSecurityView, CollateralView, GuaranteeView, PledgeView, SecurityView, TakingsSummary, TakingsView,
+    AccountSecurityView, CollateralView, GuaranteeView, LoanSecurityView, PledgeView, TakingsLoanSummary,
+    TakingsLoanView,
 };
 
 responses! {
     /// A loan that is repaid from takings, as of the business date.
-    struct TakingsLoanResponse of |loan: &TakingsView| {
+    struct TakingsLoanResponse of |loan: &TakingsLoanView| {
         id: Id = Id(loan.summary.id),
         account_id: Id = Id(loan.summary.account_id.get()),
         product_id: Id = Id(loan.summary.product_id),
@@ -74,7 +75,7 @@ responses! {
     }
 
     /// The security of a loan.
-    struct LoanSecurityResponse of |security: &SecurityView| {
+    struct LoanSecurityResponse of |security: &LoanSecurityView| {
         loan_id: Id,
         product_id: Id,
         account_id: Id,
@@ -125,7 +126,7 @@ responses! {
     }
 }
 
-fn takings_loan_state(loan: &TakingsSummary) -> LoanState {
+fn takings_loan_state(loan: &TakingsLoanSummary) -> LoanState {
     match loan.lost_principal {
         Some(_) => LoanState::WrittenOff,
         None if loan.owed.is_zero() => LoanState::Closed,
@@ -133,7 +134,7 @@ fn takings_loan_state(loan: &TakingsSummary) -> LoanState {
     }
 }
 
-fn security_coverage_percent(security: &SecurityView) -> Option<String> {
+fn security_coverage_percent(security: &LoanSecurityView) -> Option<String> {
     let hundredths = security.secured.get().saturating_mul(10_000).checked_div(security.principal.get())?;
     Some(format!("{}.{:02}", hundredths / 100, hundredths % 100))
 }

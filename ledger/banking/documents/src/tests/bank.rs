@@ -133,7 +133,7 @@ impl TestBank {
     }
 
     /// Returns the date of an announced repricing, unless day-end has closed it.
-    pub(super) fn pending_repricing(&self) -> Option<Day> {
+    pub(super) fn pending_repricing_date(&self) -> Option<Day> {
         self.scenario.announced.last().map(|change| change.from).filter(|from| *from >= self.today())
     }
 
@@ -175,7 +175,7 @@ impl TestBank {
 
     /// Announces a rate from one of the next days, unless an earlier one is still to come.
     fn announce_random_rate(&mut self, rng: &mut Rng) {
-        if self.pending_repricing().is_some() {
+        if self.pending_repricing_date().is_some() {
             return;
         }
         let view = self.loan_view();
@@ -208,7 +208,7 @@ impl TestBank {
         {
         }
         self.scenario.today = through.plus_days(1).unwrap();
-        self.read_journal(None);
+        self.record_new_balance_movements(None);
         self.days.push((self.today(), self.movements.len()));
         if let Some(change) = self.scenario.announced.iter().rfind(|change| change.from <= through) {
             let (from, percent) = (change.from, self.loan_view().rate.percent);
@@ -247,7 +247,7 @@ impl TestBank {
                 "{:#?}",
                 self.log
             );
-            self.read_journal(Some(self.scenario.today));
+            self.record_new_balance_movements(Some(self.scenario.today));
         }
     }
 
@@ -274,7 +274,7 @@ impl TestBank {
                 (json!(self.scenario.product.id.to_string()), json!(1));
         }
         let is_created = self.execute(&line);
-        self.read_journal(booked_on);
+        self.record_new_balance_movements(booked_on);
         if is_created && operation.op == "disburse" {
             self.draws.insert(id, operation.amount.unwrap());
         } else if is_created && operation.op == "reverse" {
@@ -289,7 +289,7 @@ impl TestBank {
     }
 
     /// Records the new chains that changed the borrower's balance.
-    fn read_journal(&mut self, on: Option<Day>) {
+    fn record_new_balance_movements(&mut self, on: Option<Day>) {
         let timestamp_min = Timestamp::new(self.journal_end.get() + 1);
         let filter = QueryFilter { timestamp_min, limit: 8_000, ..QueryFilter::default() };
         let transfers = self.ledger.query_transfers(&filter).unwrap();

@@ -4,7 +4,7 @@ use super::bank::{AMPLE_BALANCE, BORROWER_ACCOUNT, BalanceMovement, LOAN_ID, Tes
 use super::cost::check_annual_cost;
 use super::rates::parse_rate;
 use super::steps::Rng;
-use super::words::{parse_chinese, parse_english};
+use super::words::{parse_chinese_amount, parse_english_amount};
 use crate::{CustomerDocument, DocumentError, DocumentSettings, DocumentSource, Language};
 use fen_book::loan::control::Role;
 use fen_book::loan::money::{Money, Parts};
@@ -92,7 +92,7 @@ impl DocumentChecker {
         DocumentSource { connection, customers: None, files: None, settings, language: Language::English }
     }
 
-    pub(super) fn count_checked(&mut self, kind: &'static str) {
+    pub(super) fn increment_checked_count(&mut self, kind: &'static str) {
         *self.checked.entry(kind).or_default() += 1;
     }
 
@@ -160,7 +160,11 @@ impl DocumentChecker {
                 assert_eq!(column_amounts(&statement, header), amounts, "{header}, {days:?}: {log:#?}");
             }
         }
-        self.count_checked(if opening == 0 { "statement" } else { "statement with an opening balance" });
+        self.increment_checked_count(if opening == 0 {
+            "statement"
+        } else {
+            "statement with an opening balance"
+        });
     }
 
     fn check_receipt(&mut self, bank: &TestBank, movement: &BalanceMovement) {
@@ -174,7 +178,11 @@ impl DocumentChecker {
             movement.amount.abs(),
             "receipt {id}: {log:#?}"
         );
-        assert_eq!(parse_english(expect_fact(&receipt, "In words")), movement.amount.abs(), "{receipt:?}");
+        assert_eq!(
+            parse_english_amount(expect_fact(&receipt, "In words")),
+            movement.amount.abs(),
+            "{receipt:?}"
+        );
         let is_reversed = bank.reversed.contains(&id);
         assert_eq!(receipt.title.contains("reversed"), is_reversed, "receipt {id}: {log:#?}");
         if let Some(on) = movement.on {
@@ -184,9 +192,13 @@ impl DocumentChecker {
                 "receipt {id}: {log:#?}"
             );
         }
-        self.count_checked(if movement.postings > 1 { "receipt of several postings" } else { "receipt" });
+        self.increment_checked_count(if movement.postings > 1 {
+            "receipt of several postings"
+        } else {
+            "receipt"
+        });
         if is_reversed {
-            self.count_checked("reversed receipt");
+            self.increment_checked_count("reversed receipt");
         }
     }
 
@@ -199,7 +211,7 @@ impl DocumentChecker {
         check_control_accounts(schedule, bank, view);
         let flows: Vec<_> = view.payments_agreed.iter().map(|(on, amount)| (*on, amount.get())).collect();
         check_annual_cost(schedule, &flows, log);
-        self.count_checked("schedule");
+        self.increment_checked_count("schedule");
     }
 
     fn check_reminder(&mut self, bank: &TestBank, view: &LoanView, reminder: &CustomerDocument) {
@@ -217,12 +229,12 @@ impl DocumentChecker {
             "{log:#?}"
         );
         assert!(text.contains(&format!(" {} days", view.standing.days_past_due)), "{text}: {log:#?}");
-        self.count_checked("reminder");
+        self.increment_checked_count("reminder");
     }
 
     /// Acts on the documents: day-end must collect exactly if the reminder says so, and the schedule's settlement
     /// amount must settle the loan. Then checks all receipts.
-    pub(super) fn check_promises(&mut self, bank: &mut TestBank, rng: &mut Rng) {
+    pub(super) fn check_collection_and_settlement(&mut self, bank: &mut TestBank, rng: &mut Rng) {
         let reminder = self.document_source(bank).build_reminder(LOAN_ID);
         bank.set_balance(AMPLE_BALANCE);
         if let Ok(reminder) = reminder {
@@ -234,7 +246,7 @@ impl DocumentChecker {
                 "{collected}, {text}: {:#?}",
                 bank.log
             );
-            self.count_checked(if is_promised { "collection" } else { "no collection" });
+            self.increment_checked_count(if is_promised { "collection" } else { "no collection" });
         }
         let before = bank.loan_view();
         if before.state == LoanState::Active && before.payoff.is_positive() {
@@ -244,7 +256,7 @@ impl DocumentChecker {
             ));
             assert!(bank.prepay(payoff), "{:#?}", bank.log);
             assert_eq!(bank.loan_view().state, LoanState::Closed, "{:#?}", bank.log);
-            self.count_checked("payoff");
+            self.increment_checked_count("payoff");
         }
         if before.state == LoanState::WrittenOff {
             let schedule = self.document_source(bank).build_schedule(LOAN_ID).unwrap();
@@ -260,7 +272,7 @@ impl DocumentChecker {
                 )),
                 0
             );
-            self.count_checked("written-off schedule");
+            self.increment_checked_count("written-off schedule");
         }
         self.check_amounts(bank, rng);
         let bank = &*bank;
@@ -270,7 +282,7 @@ impl DocumentChecker {
                 let source = DocumentSource { language: Language::Chinese, ..self.document_source(bank) };
                 let receipt = source.build_receipt(movement.id).unwrap();
                 assert_eq!(
-                    parse_chinese(expect_fact(&receipt, "金额大写")),
+                    parse_chinese_amount(expect_fact(&receipt, "金额大写")),
                     movement.amount.abs(),
                     "{receipt:?}"
                 );

@@ -47,7 +47,7 @@ impl DocumentChecker {
                 bank.wait_and_pay(0);
             }
         }
-        if let Some(from) = bank.pending_repricing() {
+        if let Some(from) = bank.pending_repricing_date() {
             bank.wait_and_pay(i64::from(bank.today().days_until(from)) + 1);
         }
         let schedule = self.document_source(&bank).build_schedule(LOAN_ID).unwrap();
@@ -58,6 +58,6 @@ impl DocumentChecker {
         let flows: Vec<(Day, i128)> =
             of_loan.map(|movement| (movement.on.unwrap_or(setup.starts_on), -movement.amount)).collect();
         check_annual_cost(&schedule, &flows, &bank.log);
-        self.count_checked("annual cost of a punctual loan");
+        self.increment_checked_count("annual cost of a punctual loan");
     }
 }

@@ -70,7 +70,7 @@ fn promised_interest(letter: &CustomerDocument, from: Day, balance: i128) -> i12
     total / (365 * 10_000)
 }
 
-fn check_letter(seed: u64) {
+fn check_deposit_rate_notice(seed: u64) {
     let rng = &mut Rng(seed);
     let opened_on = Day::parse("2026-01-01").unwrap().plus_days(rng.between(0, 200)).unwrap();
     let changed_on = opened_on.plus_days(rng.between(1, ACCRUAL_DAYS)).unwrap().to_string();
@@ -109,7 +109,7 @@ fn check_letter(seed: u64) {
         settings,
         language: Language::English,
     };
-    let letter = source.deposit_rate(SAVER_ACCOUNT, None).unwrap();
+    let letter = source.build_deposit_rate_notice(SAVER_ACCOUNT, None).unwrap();
     ledger.close_day(opened_on.plus_days(ACCRUAL_DAYS - 1).unwrap()).unwrap();
     let deposit = fen_workflows::agreement::latest_deposit(&ledger, SAVER_ACCOUNT).unwrap().unwrap();
     let (earned, promised) =
@@ -119,5 +119,5 @@ fn check_letter(seed: u64) {
 
 #[test]
 fn deposit_earns_what_its_rate_letter_states() {
-    super::check_seeds(0..24, check_letter);
+    super::check_seeds(0..24, check_deposit_rate_notice);
 }

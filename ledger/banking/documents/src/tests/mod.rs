@@ -46,7 +46,7 @@ fn check_sequence(seed: u64, checker: &mut DocumentChecker) {
     if seed % 4 == 3 {
         checker.check_cost_of_punctual_loan(&setup, &steps);
     }
-    checker.check_promises(&mut bank, rng);
+    checker.check_collection_and_settlement(&mut bank, rng);
 }
 
 /// Runs a check for each seed of `FEN_DOCUMENT_SEEDS`, or else of the default range, and lists the seeds that fail.

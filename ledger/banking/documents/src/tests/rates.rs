@@ -43,7 +43,7 @@ impl DocumentChecker {
         let (from, log) = (date.unwrap_or(view.as_of), &bank.log);
         let is_superseded = bank.rate_changed_on().is_some_and(|on| from < on);
         let is_written_off = view.state == LoanState::WrittenOff;
-        match self.document_source(bank).loan_rate(LOAN_ID, date) {
+        match self.document_source(bank).build_loan_rate_notice(LOAN_ID, date) {
             Ok(letter) => {
                 assert!(!is_written_off, "a rate letter for a written-off loan: {log:#?}");
                 let rate = stated_rate(&letter, from);
@@ -51,17 +51,17 @@ impl DocumentChecker {
                 assert_eq!(rate.percent, bank.rate_on(from), "from {from}: {log:#?}");
                 let rows: Vec<_> = view.rows.iter().filter(|row| row.due_on >= from).collect();
                 check_instalments(&letter, &rows, log);
-                self.count_checked(if date.is_some() {
+                self.increment_checked_count(if date.is_some() {
                     "rate change notice with a start date"
                 } else {
                     "rate"
                 });
             }
             Err(DocumentError::NothingToReport(reason)) => {
-                let is_pending =
-                    view.state == LoanState::Active && bank.pending_repricing().is_some_and(|on| on <= from);
+                let is_pending = view.state == LoanState::Active
+                    && bank.pending_repricing_date().is_some_and(|on| on <= from);
                 assert!(is_written_off || is_superseded || is_pending, "from {from}: {reason:?}: {log:#?}");
-                self.count_checked("rate letter withheld");
+                self.increment_checked_count("rate letter withheld");
             }
             Err(error) => panic!("{error}: {log:#?}"),
         }
@@ -70,7 +70,7 @@ impl DocumentChecker {
     /// Closes a number of days, and checks that the last one bore the rate that a letter had stated in advance.
     pub(super) fn wait_and_check_rate(&mut self, bank: &mut TestBank, days: i64) {
         let last = bank.today().plus_days(days - 1).unwrap();
-        let letter = self.document_source(bank).loan_rate(LOAN_ID, Some(last));
+        let letter = self.document_source(bank).build_loan_rate_notice(LOAN_ID, Some(last));
         bank.wait(days);
         if let Ok(letter) = letter {
             assert_eq!(
@@ -79,7 +79,7 @@ impl DocumentChecker {
                 "from {last}: {:#?}",
                 bank.log
             );
-            self.count_checked("advance notice of a rate");
+            self.increment_checked_count("advance notice of a rate");
         }
     }
 }

@@ -135,14 +135,14 @@ impl TestVendor {
     }
 
     /// Pays in the overdue amount. Day-end must collect all of it exactly if the reminder says so.
-    fn check_collection(&mut self, seed: u64) {
+    fn check_auto_debit_matches_reminder(&mut self, seed: u64) {
         let hold = |amount: &str| json!({"op": "hold", "account_id": 1, "reference": 1, "amount": amount});
         let reserve = |amount: &str, flags: &[&str]| {
             json!({"op": "create_transfers", "events": [{"id": 9, "debit_account_id": 1, "credit_account_id": 2,
                 "amount": amount, "ledger": 156, "code": 1, "flags": flags}]})
         };
-        let is_closed = seed % ACCOUNT_STATES == 1;
-        match seed % ACCOUNT_STATES {
+        let is_closed = seed % ACCOUNT_STATE_COUNT == 1;
+        match seed % ACCOUNT_STATE_COUNT {
             1 => execute(&self.ledger, &reserve("0", &["pending", "closing_debit"])),
             2 => execute(&self.ledger, &json!({"op": "hold", "account_id": 1, "reference": 1})),
             3 => execute(&self.ledger, &hold("1")),
@@ -168,8 +168,8 @@ impl TestVendor {
     }
 }
 
-/// The number of states of the account in which [`TestVendor::check_collection`] tests the promise.
-const ACCOUNT_STATES: u64 = 7;
+/// The number of states of the account in which [`TestVendor::check_auto_debit_matches_reminder`] tests the promise.
+const ACCOUNT_STATE_COUNT: u64 = 7;
 
 fn check_reminders(seed: u64) {
     let rng = &mut Rng(seed);
@@ -195,7 +195,7 @@ fn check_reminders(seed: u64) {
     }
     if vendor.owed > 0 {
         vendor.check_amounts(seed);
-        vendor.check_collection(seed);
+        vendor.check_auto_debit_matches_reminder(seed);
         vendor.check_amounts(seed);
     }
     if vendor.owed > 0 {
@@ -207,5 +207,5 @@ fn check_reminders(seed: u64) {
 
 #[test]
 fn takings_reminder_agrees_with_the_account() {
-    super::check_seeds(0..ACCOUNT_STATES, check_reminders);
+    super::check_seeds(0..ACCOUNT_STATE_COUNT, check_reminders);
 }

@@ -5,7 +5,7 @@ fn word_index(names: &str, word: &str) -> Option<i128> {
 }
 
 /// Parses an amount such as `one thousand twenty-one and 50/100 CNY`.
-pub(super) fn parse_english(text: &str) -> i128 {
+pub(super) fn parse_english_amount(text: &str) -> i128 {
     const SMALL_NUMBER_WORDS: &str = "zero one two three four five six seven eight nine ten eleven twelve thirteen fourteen \
         fifteen sixteen seventeen eighteen nineteen";
     const TENS_WORDS: &str = "twenty thirty forty fifty sixty seventy eighty ninety";
@@ -28,7 +28,7 @@ pub(super) fn parse_english(text: &str) -> i128 {
 }
 
 /// Parses an amount such as `人民币壹仟零贰拾壹元伍角整`.
-pub(super) fn parse_chinese(text: &str) -> i128 {
+pub(super) fn parse_chinese_amount(text: &str) -> i128 {
     let (mut total, mut group, mut digit) = (0, 0, 0);
     for character in text.strip_prefix("人民币").expect(text).trim_end_matches('整').chars() {
         if let Some(value) = word_index("零 壹 贰 叁 肆 伍 陆 柒 捌 玖", &character.to_string()) {

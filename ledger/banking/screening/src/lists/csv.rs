@@ -7,9 +7,9 @@ use std::fmt::Display;
 /// OFAC's marker for an empty cell.
 const OFAC_NULL: &str = "-0-";
 /// The number of columns of `sdn.csv`, and the one that has the name.
-const OFAC_ENTRIES: (usize, usize) = (12, 1);
+const OFAC_ENTRY_COLUMN_LAYOUT: (usize, usize) = (12, 1);
 /// The same for `alt.csv`.
-const OFAC_ALIASES: (usize, usize) = (5, 3);
+const OFAC_ALT_CSV_LAYOUT: (usize, usize) = (5, 3);
 
 fn malformed_error(error: impl Display) -> ListError {
     ListError::Malformed(error.to_string())
@@ -25,7 +25,7 @@ pub(super) fn parse(
         let file = file.trim_ascii_end();
         Ok((ListFormat::OfacCsv, parse_ofac(file.strip_suffix(b"\x1a").unwrap_or(file))?))
     } else {
-        Ok((ListFormat::BankCsv, parse_own(file, encoding)?))
+        Ok((ListFormat::BankCsv, parse_bank_list(file, encoding)?))
     }
 }
 
@@ -34,7 +34,9 @@ fn parse_ofac(file: &[u8]) -> Result<Vec<ListEntry>, ListError> {
     let (mut table, mut entries) = (TableReader::open(file, &config).map_err(malformed_error)?, Vec::new());
     while let Some(row) = table.next_row().map_err(malformed_error)? {
         let width = row.cells().count();
-        let layout = [OFAC_ENTRIES, OFAC_ALIASES].into_iter().find(|(columns, _)| *columns == width);
+        let layout = [OFAC_ENTRY_COLUMN_LAYOUT, OFAC_ALT_CSV_LAYOUT]
+            .into_iter()
+            .find(|(columns, _)| *columns == width);
         let (_, name) = layout
             .ok_or_else(|| ListError::UnknownFormat(format!("line {} has {width} columns", row.line())))?;
         let mut entry = ListEntry { id: row.cell(0).to_owned(), names: Vec::new() };
@@ -49,7 +51,7 @@ fn is_unmarked_utf_8(file: &[u8]) -> bool {
     std::str::from_utf8(file).is_ok_and(|text| !text.is_ascii() && !text.starts_with('\u{feff}'))
 }
 
-fn parse_own(file: &[u8], encoding: Option<TextEncoding>) -> Result<Vec<ListEntry>, ListError> {
+fn parse_bank_list(file: &[u8], encoding: Option<TextEncoding>) -> Result<Vec<ListEntry>, ListError> {
     if let Some(encoding) = encoding.filter(|encoding| *encoding != TextEncoding::UTF_8)
         && is_unmarked_utf_8(file)
     {

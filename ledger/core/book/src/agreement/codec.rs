@@ -126,7 +126,7 @@ impl FieldWriter {
     }
 
     /// Writes the fields that were added after the first product format.
-    pub(crate) fn extended_fields(&mut self, product: &DepositProduct) {
+    pub(crate) fn extended_product_fields(&mut self, product: &DepositProduct) {
         self.amount(product.charges.overdraft_day);
         self.amount(product.charges.overdraft_month_max);
         self.flag(product.charges.may_overdraw);
@@ -195,7 +195,7 @@ impl FieldReader<'_> {
         }
     }
 
-    fn posting(&mut self) -> Option<Posting> {
+    fn interest_posting_rule(&mut self) -> Option<Posting> {
         Some(Posting {
             every: self.posting_every()?,
             last_day: self.optional(Self::u8)?,
@@ -237,7 +237,7 @@ impl FieldReader<'_> {
             })?,
             day_count: self.day_counting()?,
             compounding: self.compounding()?,
-            posting: self.posting()?,
+            posting: self.interest_posting_rule()?,
             rounding: {
                 let (mode, to) = self.rounding_unit()?;
                 InterestRounding { mode, to, each: self.rounded_each()? }

@@ -37,7 +37,7 @@ const KIND_PRODUCT: u8 = 101;
 const KIND_OPERATIONS: u8 = 102;
 /// A product with fields that were added after the first product format.
 const KIND_EXTENDED_PRODUCT: u8 = 103;
-const KIND_LOANS: u8 = 104;
+const KIND_DECIDED_LOANS: u8 = 104;
 /// A product with terms that were added in behaviour version 5.
 const KIND_PRODUCT_WITH_EXTENDED_TERMS: u8 = 105;
 /// Operations of which at least one concerns a takings loan or security. Each reserves more timestamps.
@@ -184,7 +184,7 @@ pub enum AgreementAction {
 
 impl AgreementAction {
     /// Returns the operation on a takings loan or on security, if the action is one.
-    pub const fn microfinance(&self) -> Option<&MicrofinanceAction> {
+    pub const fn as_microfinance(&self) -> Option<&MicrofinanceAction> {
         if let Self::Microfinance(action) = self { Some(action) } else { None }
     }
 
@@ -194,7 +194,7 @@ impl AgreementAction {
     }
 
     /// Returns the payee, if the action sets up future automatic transfers of an unbounded amount.
-    pub fn deferred_payee(&self) -> Option<AccountId> {
+    pub fn automatic_transfer_payee(&self) -> Option<AccountId> {
         match self {
             Self::SetSweep(sweep) => Some(sweep.to),
             Self::SetRule(rule) => rule.rest_to,
@@ -220,7 +220,7 @@ impl AgreementAction {
 
 /// Returns the kind byte of a command with these operations.
 fn command_kind_byte(operations: &[AgreementOrder]) -> u8 {
-    let has_microfinance = operations.iter().any(|operation| operation.act.microfinance().is_some());
+    let has_microfinance = operations.iter().any(|operation| operation.act.as_microfinance().is_some());
     if has_microfinance { KIND_MICROFINANCE } else { KIND_OPERATIONS }
 }
 
@@ -240,7 +240,7 @@ impl AgreementCommand {
                 writer.u32(1);
                 writer.deposit_product(product);
                 if has_extended_fields {
-                    writer.extended_fields(product);
+                    writer.extended_product_fields(product);
                 }
                 if has_extended_terms {
                     writer.extended_terms(&product.terms);
@@ -250,11 +250,11 @@ impl AgreementCommand {
                 writer.u8(command_kind_byte(operations));
                 writer.u32(u32::try_from(operations.len()).unwrap_or(u32::MAX));
                 for operation in operations {
-                    writer.agreement(operation);
+                    writer.agreement_order(operation);
                 }
             }
             Self::Lend(loans) => {
-                writer.u8(KIND_LOANS);
+                writer.u8(KIND_DECIDED_LOANS);
                 writer.u32(u32::try_from(loans.len()).unwrap_or(u32::MAX));
                 for loan in loans {
                     writer.decided_loan(loan);
@@ -270,7 +270,7 @@ impl AgreementCommand {
             KIND_PRODUCT,
             KIND_OPERATIONS,
             KIND_EXTENDED_PRODUCT,
-            KIND_LOANS,
+            KIND_DECIDED_LOANS,
             KIND_MICROFINANCE,
             KIND_PRODUCT_WITH_EXTENDED_TERMS,
         ];
@@ -326,7 +326,7 @@ impl AgreementCommand {
                 let operations = (0..count).map(|_| reader.agreement()).collect::<Option<Vec<_>>>();
                 Self::Orders(operations.filter(|operations| command_kind_byte(operations) == kind)?)
             }
-            (KIND_LOANS, count) => {
+            (KIND_DECIDED_LOANS, count) => {
                 let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_ORDERS_MAX)?;
                 Self::Lend((0..count).map(|_| reader.decided_loan()).collect::<Option<_>>()?)
             }
@@ -355,7 +355,7 @@ impl AgreementCommand {
 
     /// Returns the transfer ids that an encoded command refers to, which storage must look up. The payment of
     /// a sale has a client-chosen id.
-    pub(crate) fn transfer_ids(body: &[u8]) -> Vec<TransferId> {
+    pub(crate) fn referenced_transfer_ids(body: &[u8]) -> Vec<TransferId> {
         let operations = match Self::decode(body) {
             Ok(Self::Orders(operations)) => operations,
             Ok(Self::Lend(loans)) => {
@@ -398,14 +398,17 @@ impl AgreementCommand {
         let mut reader = FieldReader::new(body);
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
         let count = usize::try_from(count).unwrap_or(usize::MAX);
-        let timestamps_per_event =
-            if kind == KIND_LOANS { TIMESTAMPS_PER_LOAN } else { Self::timestamps_per_operation(body) };
+        let timestamps_per_event = if kind == KIND_DECIDED_LOANS {
+            TIMESTAMPS_PER_LOAN
+        } else {
+            Self::timestamps_per_operation(body)
+        };
         (count, count.saturating_mul(usize::try_from(timestamps_per_event).unwrap_or(usize::MAX)))
     }
 }
 
 impl FieldWriter {
-    pub(crate) fn agreement(&mut self, operation: &AgreementOrder) {
+    pub(crate) fn agreement_order(&mut self, operation: &AgreementOrder) {
         self.u128(operation.account_id.get());
         self.date(operation.effective_on);
         match &operation.act {
@@ -434,11 +437,11 @@ impl FieldWriter {
             }
             AgreementAction::Receivable(operation) => {
                 self.u8(TAG_RECEIVABLE_OPERATION);
-                self.receivable_order(operation);
+                self.write_receivable_order(operation);
             }
             AgreementAction::Decide(decision) => {
                 self.u8(TAG_RECORD_CREDIT_DECISION);
-                self.credit_decision(decision);
+                self.write_credit_decision(decision);
             }
             AgreementAction::WithdrawConsent { consent } => {
                 self.u8(TAG_WITHDRAW_CONSENT);
@@ -459,17 +462,17 @@ impl FieldWriter {
             }
             AgreementAction::Microfinance(action) => {
                 self.u8(TAG_MICROFINANCE_OPERATION);
-                self.microfinance_action(action);
+                self.write_microfinance_action(action);
             }
             AgreementAction::EndSweep => self.u8(TAG_END_SWEEP),
             AgreementAction::Reactivate => self.u8(TAG_REACTIVATE_ACCOUNT),
             AgreementAction::Collections(order) => {
                 self.u8(TAG_COLLECTION_OPERATION);
-                self.collection_order(order);
+                self.write_collection_operation(order);
             }
             AgreementAction::SetCustomer(record) => {
                 self.u8(TAG_SET_CUSTOMER);
-                self.customer_record(record);
+                self.write_customer_record(record);
             }
             AgreementAction::ClosePeriod { through } => {
                 self.u8(TAG_CLOSE_PERIOD);
@@ -493,7 +496,7 @@ impl FieldReader<'_> {
             TAG_CLOSE_DEPOSIT => AgreementAction::CloseDeposit,
             TAG_SET_SPENDING_RULE => AgreementAction::SetRule(Box::new(self.spending_rule()?)),
             TAG_END_SPENDING_RULE => AgreementAction::EndRule,
-            TAG_RECORD_CREDIT_DECISION => AgreementAction::Decide(Box::new(self.credit_decision()?)),
+            TAG_RECORD_CREDIT_DECISION => AgreementAction::Decide(Box::new(self.read_credit_decision()?)),
             TAG_WITHDRAW_CONSENT => AgreementAction::WithdrawConsent { consent: self.u128()? },
             TAG_CHANGE_VALUE_DATE => AgreementAction::ValueTransfer {
                 transfer_id: TransferId::new(self.u128()?),
@@ -509,11 +512,11 @@ impl FieldReader<'_> {
                 }),
             },
             TAG_SET_SWEEP => AgreementAction::SetSweep(self.sweep()?),
-            TAG_MICROFINANCE_OPERATION => AgreementAction::Microfinance(self.microfinance()?),
+            TAG_MICROFINANCE_OPERATION => AgreementAction::Microfinance(self.read_microfinance_action()?),
             TAG_END_SWEEP => AgreementAction::EndSweep,
             TAG_REACTIVATE_ACCOUNT => AgreementAction::Reactivate,
-            TAG_COLLECTION_OPERATION => AgreementAction::Collections(self.collection_order()?),
-            TAG_SET_CUSTOMER => AgreementAction::SetCustomer(Box::new(self.customer_record()?)),
+            TAG_COLLECTION_OPERATION => AgreementAction::Collections(self.read_collection_operation()?),
+            TAG_SET_CUSTOMER => AgreementAction::SetCustomer(Box::new(self.read_customer_record()?)),
             TAG_CLOSE_PERIOD => AgreementAction::ClosePeriod { through: self.day()? },
             TAG_REOPEN_PERIOD => AgreementAction::ReopenPeriod { from: self.day()? },
             TAG_PLACE_HOLD => AgreementAction::Hold {
@@ -526,7 +529,7 @@ impl FieldReader<'_> {
                 left: self.amount()?,
                 by: self.optional(|reader| reader.u128().map(AccountId::new))?,
             },
-            TAG_RECEIVABLE_OPERATION => AgreementAction::Receivable(self.receivable()?),
+            TAG_RECEIVABLE_OPERATION => AgreementAction::Receivable(self.read_receivable_order()?),
             _ => return None,
         };
         Some(AgreementOrder { account_id, effective_on, act: action })

@@ -8,20 +8,20 @@ use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
 use crate::receivables::status::ReceivableStatus;
 
-const DECODE_INVARIANT: &str = "the log accepts only decodable agreement commands";
+const UNDECODABLE_COMMAND_MESSAGE: &str = "the log accepts only decodable agreement commands";
 
 impl Book {
     /// Applies an agreement command from the log.
     ///
     /// # Panics
     /// Panics if the bytes are not an agreement command. The log accepts only commands that decode.
-    pub(crate) fn apply_agreements(
+    pub(crate) fn apply_encoded_agreement_command(
         &mut self,
         body: &[u8],
         last: Timestamp,
         prefetch: &Prefetch,
     ) -> Vec<Outcome<Status>> {
-        let operations = match AgreementCommand::decode(body).expect(DECODE_INVARIANT) {
+        let operations = match AgreementCommand::decode(body).expect(UNDECODABLE_COMMAND_MESSAGE) {
             AgreementCommand::PutProduct(product) => {
                 let status = self.put_deposit_product(*product, last, prefetch);
                 return vec![Outcome { timestamp: last, status }];
@@ -44,20 +44,21 @@ impl Book {
                     self.open_deposit(operation, *product_id, *renews, previous_timestamp)
                 }
                 AgreementAction::CloseDeposit => self.close_deposit(operation, previous_timestamp, prefetch),
-                AgreementAction::SetRule(rule) => self.set_rule(operation.account_id, rule),
-                AgreementAction::EndRule => self.end_rule(operation.account_id),
+                AgreementAction::SetRule(rule) => self.set_spending_rule(operation.account_id, rule),
+                AgreementAction::EndRule => self.end_spending_rule(operation.account_id),
                 AgreementAction::Decide(decision) => {
                     self.record_decision(operation.account_id, decision, timestamp)
                 }
                 AgreementAction::WithdrawConsent { consent } => {
                     self.withdraw_consent(operation.account_id, *consent, timestamp)
                 }
-                AgreementAction::ValueTransfer { transfer_id, value_on, correction } => self.value_transfer(
-                    operation,
-                    (*transfer_id, *value_on, *correction),
-                    previous_timestamp,
-                    prefetch,
-                ),
+                AgreementAction::ValueTransfer { transfer_id, value_on, correction } => self
+                    .set_transfer_value_date(
+                        operation,
+                        (*transfer_id, *value_on, *correction),
+                        previous_timestamp,
+                        prefetch,
+                    ),
                 AgreementAction::SetSweep(sweep) => self.set_sweep(operation.account_id, *sweep),
                 AgreementAction::Microfinance(action) => {
                     self.apply_microfinance(operation, action, previous_timestamp, prefetch)
@@ -68,8 +69,8 @@ impl Book {
                     self.apply_collection_order(operation.account_id, order)
                 }
                 AgreementAction::SetCustomer(record) => self.set_customer(operation.account_id, record),
-                AgreementAction::ClosePeriod { through } => self.close_period(*through),
-                AgreementAction::ReopenPeriod { from } => self.reopen_period(*from),
+                AgreementAction::ClosePeriod { through } => self.close_accounting_period(*through),
+                AgreementAction::ReopenPeriod { from } => self.reopen_accounting_period(*from),
                 AgreementAction::Hold { reference, amount, released_by } => {
                     self.place_hold(operation.account_id, *reference, *amount, released_by)
                 }

@@ -13,7 +13,7 @@ use crate::transfer::{Transfer, TransferFlags};
 
 impl Book {
     /// Resolves each event's chain with one linked chain of posts or voids; see [`ChainEnd`].
-    pub(crate) fn end_chains(
+    pub(crate) fn resolve_pending_chains(
         &mut self,
         events: &[ChainEnd],
         last: Timestamp,
@@ -26,13 +26,13 @@ impl Book {
             .saturating_sub(timestamps_per_event.saturating_mul(u64::try_from(events.len()).unwrap_or(0)));
         let mut outcomes = Vec::with_capacity(events.len());
         for event in events {
-            outcomes.push(self.end_chain(event, Timestamp::new(previous_timestamp), prefetch));
+            outcomes.push(self.resolve_pending_chain(event, Timestamp::new(previous_timestamp), prefetch));
             previous_timestamp = previous_timestamp.saturating_add(timestamps_per_event);
         }
         outcomes
     }
 
-    fn end_chain(
+    fn resolve_pending_chain(
         &mut self,
         event: &ChainEnd,
         previous_timestamp: Timestamp,

@@ -60,13 +60,13 @@ impl Book {
             self.collections.pending_month_end_as_of().filter(|first| *first > self.loans.today())
         {
             self.loans.business_date = Some(first);
-            self.begin_day(first, now);
+            self.begin_business_date(first, now);
         }
         false
     }
 
     /// Adjusts the collections to a shard split, after the loans have been separated.
-    pub(crate) fn split_collections(&mut self, is_parent: bool) {
+    pub(crate) fn adjust_collections_after_split(&mut self, is_parent: bool) {
         let (collections, book) = self.collections_mut();
         collections.drop_promises_of_moved_loans(book, is_parent);
     }

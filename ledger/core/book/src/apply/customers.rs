@@ -33,7 +33,7 @@ impl Book {
         } else {
             entry.record = record.clone();
         }
-        self.purposes.customers.update_restricted(account_id);
+        self.purposes.customers.update_restricted_set(account_id);
         let account = self.accounts.get_mut(slot);
         account.flags = account.flags.with(AccountFlags::RESTRICTED);
         if is_unchanged { Status::Exists } else { Status::Created }
@@ -62,14 +62,14 @@ impl Book {
             }
             let lent = loan_debt_of(account_id, account.ledger, (&self.accounts, &self.loans));
             if lent != 0
-                || self.microfinance.is_owed_by(slot)
+                || self.microfinance.has_outstanding_takings_loan(slot)
                 || self.loans.register.has_unsettled(customer_id_of(account_id))
             {
                 return Some(Status::CustomerHasALoan);
             }
             let claims = self.receivables.claims_of(account.id);
             let is_party = |index: u32| {
-                let claim = self.receivables.claim(index);
+                let claim = self.receivables.claim_at(index);
                 claim.outstanding > 0
                     && (claim.debtor == account.id || self.receivables.amount_held_by(index, account.id) > 0)
             };

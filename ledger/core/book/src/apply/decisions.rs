@@ -55,7 +55,7 @@ impl Book {
         timestamp: Timestamp,
     ) -> Status {
         let day = self.business_day_number(timestamp);
-        match self.plan_decision(account, decision, day) {
+        match self.validate_credit_decision(account, decision, day) {
             Ok(()) => {
                 self.decisions.insert(account, decision, (timestamp, day));
                 Status::Created
@@ -64,7 +64,12 @@ impl Book {
         }
     }
 
-    fn plan_decision(&self, account: AccountId, decision: &CreditDecision, day: i32) -> Result<(), Status> {
+    fn validate_credit_decision(
+        &self,
+        account: AccountId,
+        decision: &CreditDecision,
+        day: i32,
+    ) -> Result<(), Status> {
         let CreditDecision { id, amount, limit, .. } = decision;
         if *id == 0 {
             return Err(Status::IdMustNotBeZero);

@@ -18,10 +18,10 @@ impl Book {
         let first = last.get().saturating_sub(preceding);
         let mut outcomes = Vec::with_capacity(events.len());
         for (event, timestamp) in events.iter().zip((first..).map(Timestamp::new)) {
-            let status = match self.plan_limit(event) {
+            let status = match self.validate_limit_change(event) {
                 Ok(slot) => {
                     self.accounts.set_limit(slot, event.limit);
-                    self.record_limit(event.account_id, event.limit, timestamp);
+                    self.record_limit_change(event.account_id, event.limit, timestamp);
                     SetLimitStatus::Set
                 }
                 Err(status) => status,
@@ -31,7 +31,7 @@ impl Book {
         outcomes
     }
 
-    fn plan_limit(&self, event: &LimitChange) -> Result<AccountSlot, SetLimitStatus> {
+    fn validate_limit_change(&self, event: &LimitChange) -> Result<AccountSlot, SetLimitStatus> {
         if event.account_id.is_zero() {
             return Err(SetLimitStatus::IdMustNotBeZero);
         }

@@ -71,10 +71,14 @@ impl Book {
                 Reply::Openings(run::<AccountOpeningBatch>(self, events, timestamp, prefetch))
             }
             Command::SetLimits(events) => Reply::Limits(self.set_limits(events, timestamp)),
-            Command::EndChains(events) => Reply::ChainEnds(self.end_chains(events, timestamp, prefetch)),
-            Command::Loans(body) => Reply::Loans(self.apply_loans(body, timestamp, prefetch)),
-            Command::Agreements(body) => Reply::Agreements(self.apply_agreements(body, timestamp, prefetch)),
-            Command::Batch(body) => Reply::Batch(self.apply_batch(body, timestamp)),
+            Command::EndChains(events) => {
+                Reply::ChainEnds(self.resolve_pending_chains(events, timestamp, prefetch))
+            }
+            Command::Loans(body) => Reply::Loans(self.apply_encoded_loan_command(body, timestamp, prefetch)),
+            Command::Agreements(body) => {
+                Reply::Agreements(self.apply_encoded_agreement_command(body, timestamp, prefetch))
+            }
+            Command::Batch(body) => Reply::Batch(self.apply_payment_file_command(body, timestamp)),
             Command::Behave(version) => {
                 self.set_behaviour(**version);
                 Reply::Done
@@ -103,12 +107,12 @@ impl Book {
     fn burn_abandoned_steps(&mut self) {
         let steps = core::mem::take(&mut self.payment_steps).into_iter();
         for (id, _) in steps.filter(|(_, step)| *step == PaymentStep::GivenUp) {
-            self.burn_leg(id, CreateTransferStatus::IdAlreadyFailed);
+            self.burn_leg_id(id, CreateTransferStatus::IdAlreadyFailed);
         }
     }
 
     /// Applies a command to the payment file registry.
-    fn apply_batch(&mut self, body: &[u8], timestamp: Timestamp) -> BatchReply {
+    fn apply_payment_file_command(&mut self, body: &[u8], timestamp: Timestamp) -> BatchReply {
         let command = BatchOrder::decode(body).expect("the log accepts only registry commands that decode");
         let version = self.behaviour();
         let reply = self.batches.apply_with_behaviour(version, &command, timestamp);

@@ -34,7 +34,7 @@ fn remainder_payment_id(account: AccountId, starting_day: Day) -> TransferId {
 }
 
 impl Book {
-    pub(crate) fn set_rule(&mut self, account_id: AccountId, rule: &SpendingRule) -> Status {
+    pub(crate) fn set_spending_rule(&mut self, account_id: AccountId, rule: &SpendingRule) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         if rule.is_invalid() {
             return Status::RuleContradictsItself;
@@ -61,7 +61,7 @@ impl Book {
             return Status::RuleContradictsItself;
         }
         let since = if resets_spending { self.tail.last_transfer_timestamp() } else { Timestamp::ZERO };
-        self.update_agreements(slot, |agreements| {
+        self.update_account_restrictions(slot, |agreements| {
             let holds = core::mem::take(&mut agreements.holds);
             *agreements = AccountRestrictions {
                 rule: Some(rule.clone()),
@@ -73,12 +73,12 @@ impl Book {
         Status::Created
     }
 
-    pub(crate) fn end_rule(&mut self, account_id: AccountId) -> Status {
+    pub(crate) fn end_spending_rule(&mut self, account_id: AccountId) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         if self.purposes.get(slot).is_none_or(|agreements| agreements.rule.is_none()) {
             return Status::RuleNotFound;
         }
-        self.update_agreements(slot, |agreements| {
+        self.update_account_restrictions(slot, |agreements| {
             let holds = core::mem::take(&mut agreements.holds);
             *agreements = AccountRestrictions { holds, ..AccountRestrictions::default() };
         });
@@ -103,7 +103,7 @@ impl Book {
             }
             None => {}
         }
-        self.update_agreements(slot, |agreements| {
+        self.update_account_restrictions(slot, |agreements| {
             let released_by = released_by.to_vec();
             agreements.holds.insert(reference, Held { amount, released_by, approvals: BTreeMap::new() });
         });
@@ -139,7 +139,7 @@ impl Book {
             return Status::Exists;
         }
         let is_approved = held.released_by.iter().all(|party| approvals.get(party) == Some(&left));
-        self.update_agreements(slot, |agreements| {
+        self.update_account_restrictions(slot, |agreements| {
             if is_approved && left.is_zero() {
                 agreements.holds.remove(&reference);
             } else if let Some(held) = agreements.holds.get_mut(&reference) {
@@ -151,7 +151,7 @@ impl Book {
     }
 
     /// Closes the accounting period through a day. No later event may have a value date on or before it.
-    pub(crate) fn close_period(&mut self, through: Day) -> Status {
+    pub(crate) fn close_accounting_period(&mut self, through: Day) -> Status {
         if self.loans.business_date.is_none_or(|today| through >= today) {
             return Status::PeriodIsNotOver;
         }
@@ -163,7 +163,7 @@ impl Book {
     }
 
     /// Reopens the accounting period, so that value dates from this day on are accepted again.
-    pub(crate) fn reopen_period(&mut self, from: Day) -> Status {
+    pub(crate) fn reopen_accounting_period(&mut self, from: Day) -> Status {
         if self.purposes.closed_through < Some(from) {
             return Status::PeriodIsNotClosed;
         }
@@ -172,7 +172,7 @@ impl Book {
     }
 
     /// Updates an account's agreements and sets the flag that makes payment planning check them.
-    pub(crate) fn update_agreements(
+    pub(crate) fn update_account_restrictions(
         &mut self,
         slot: AccountSlot,
         change: impl FnOnce(&mut AccountRestrictions),
@@ -224,7 +224,7 @@ impl Book {
     /// Transfers the remaining balance of accounts whose rule has expired, up to the given budget, and
     /// returns their number. Held or reserved funds stay and are checked again at each day-end until they can
     /// be moved.
-    pub(crate) fn transfer_remainders(
+    pub(crate) fn transfer_expired_rule_balances(
         &mut self,
         starting_day: Day,
         budget: usize,

@@ -20,7 +20,7 @@ impl Book {
     pub fn day_end_task_id(&self, task: DayEndTask) -> u128 {
         let slot = match task {
             DayEndTask::Item(DayEndItem::Loan(slot)) => return self.loans.register.record(slot).id,
-            DayEndTask::Item(DayEndItem::Receivable(index)) => return self.receivables.claim(index).id,
+            DayEndTask::Item(DayEndItem::Receivable(index)) => return self.receivables.claim_at(index).id,
             DayEndTask::Item(DayEndItem::Deposit(index)) => self.deposits.record(index).account,
             DayEndTask::Item(DayEndItem::Rule(slot)) | DayEndTask::Borrower(slot) => AccountSlot::new(slot),
         };

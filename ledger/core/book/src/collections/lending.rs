@@ -21,7 +21,7 @@ pub(super) enum LoanLocation {
 
 /// The properties by which a list selects and orders an open loan.
 #[derive(Clone, Copy)]
-pub(super) struct OpenLoan {
+pub(super) struct OpenLoanListEntry {
     pub(super) at: LoanLocation,
     pub(super) id: LoanId,
     pub(super) principal: Money,
@@ -59,14 +59,14 @@ impl AllLoans<'_> {
 
     /// Visits each open loan that this book serves.
     #[inline]
-    pub(super) fn for_each_open(self, mut visit: impl FnMut(OpenLoan)) {
+    pub(super) fn for_each_open(self, mut visit: impl FnMut(OpenLoanListEntry)) {
         self.loans.for_each_open(|slot, id, principal, first_unpaid_on| {
-            visit(OpenLoan { at: LoanLocation::Scheduled(slot), id, principal, first_unpaid_on });
+            visit(OpenLoanListEntry { at: LoanLocation::Scheduled(slot), id, principal, first_unpaid_on });
         });
         for at in self.served_takings_loans().map(LoanLocation::Takings) {
             if let Some(first_unpaid_on) = self.first_unpaid_on(at) {
                 let (id, principal) = self.id_and_principal(at);
-                visit(OpenLoan { at, id, principal, first_unpaid_on });
+                visit(OpenLoanListEntry { at, id, principal, first_unpaid_on });
             }
         }
     }
@@ -139,7 +139,7 @@ pub(super) fn takings_performance(loan: &TakingsLoan, as_of: Day) -> LoanPerform
         principal: loan.principal_before_write_off(),
         overdue_since: as_of.plus_days(i64::from(days).saturating_neg()).filter(|_| days > 0),
         overdue,
-        next_due: loan.next_due(as_of),
+        next_due: loan.next_due_date_and_amount(as_of),
         is_restructured: false,
         collected: loan.repaid_at_write_off.unwrap_or(loan.repaid),
         paid: loan.repaid,

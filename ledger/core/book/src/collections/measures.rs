@@ -125,7 +125,7 @@ impl CollectionCaseRecord {
 
     /// Returns whether only a new loan event can make the loan count again. After a reassignment, its share of
     /// its vintage still has to move.
-    pub(super) fn has_ended(&self) -> bool {
+    pub(super) fn is_finished_reporting(&self) -> bool {
         self.has_left_portfolio() && self.team == self.reported_team
     }
 
@@ -271,7 +271,7 @@ impl ReportingMonth {
         tallies: &mut MonthlyLoanTotals,
     ) -> Option<CollectionCaseRecord> {
         let loans = book.loans;
-        if before.has_ended()
+        if before.is_finished_reporting()
             && self.began_at.is_some_and(|began_at| loans.last_command_timestamp(slot) <= began_at)
         {
             return None;

@@ -68,7 +68,9 @@ impl CollectionCaseRegister {
     /// Drops the promises of a loan that has left the portfolio, unless one is still open.
     fn forget_settled_promises(&mut self, loan_id: LoanId, now: &CollectionCaseRecord) {
         let last_promise = self.promises.get(&loan_id).and_then(|promises| promises.last());
-        if now.has_ended() && last_promise.is_some_and(|promise| promise.state != PromiseState::Open) {
+        if now.is_finished_reporting()
+            && last_promise.is_some_and(|promise| promise.state != PromiseState::Open)
+        {
             self.promises.remove(&loan_id);
         }
     }
@@ -82,10 +84,10 @@ impl CollectionCaseRegister {
         budget: &mut usize,
     ) -> bool {
         let loans = book.loans;
-        if self.next_month.is_none() && (!loans.is_empty() || book.microfinance.has_takings()) {
+        if self.next_month.is_none() && (!loans.is_empty() || book.microfinance.has_takings_loans()) {
             self.next_month = month_start(loans.today()).plus_months(1);
         }
-        self.settle_promises(book, day);
+        self.resolve_due_promises(book, day);
         loop {
             if !self.continue_month_end_pass(book, budget) {
                 return false;
@@ -146,7 +148,7 @@ impl CollectionCaseRegister {
     }
 
     /// Marks the promises that were due before `day` as kept or broken.
-    fn settle_promises(&mut self, book: AllLoans<'_>, day: Day) {
+    fn resolve_due_promises(&mut self, book: AllLoans<'_>, day: Day) {
         while let Some(&(due_on, loan_id)) = self.open_promises.first().filter(|(due_on, _)| *due_on < day) {
             self.open_promises.remove(&(due_on, loan_id));
             let Some(found) = book.find(loan_id) else {
@@ -156,12 +158,12 @@ impl CollectionCaseRegister {
             let loan = book.performance(found);
             let promise = self.promises.get_mut(&loan_id).and_then(|promises| promises.last_mut());
             if let (Some(promise), Some(loan)) = (promise, loan) {
-                promise.count_payments(loan.paid);
+                promise.update_amount_paid(loan.paid);
                 let is_kept = promise.paid >= promise.amount || loan.holding == PortfolioStatus::Repaid;
                 promise.state = if is_kept { PromiseState::Kept } else { PromiseState::Broken };
             }
             // No later month-end visits a loan that has already left the portfolio.
-            if self.case_record(found).has_ended() && book.first_unpaid_on(found).is_none() {
+            if self.case_record(found).is_finished_reporting() && book.first_unpaid_on(found).is_none() {
                 self.promises.remove(&loan_id);
             }
         }

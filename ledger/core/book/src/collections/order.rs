@@ -51,17 +51,17 @@ pub fn is_valid_label(label: &str) -> bool {
 }
 
 impl FieldWriter {
-    pub(super) fn collection_label(&mut self, label: &str) {
+    pub(super) fn write_collection_label(&mut self, label: &str) {
         self.list(label.as_bytes(), |writer, byte| writer.u8(*byte));
     }
 
-    pub(crate) fn collection_order(&mut self, order: &CollectionCaseOperation) {
+    pub(crate) fn write_collection_operation(&mut self, order: &CollectionCaseOperation) {
         self.u128(order.loan_id);
         match &order.act {
             CollectionAction::Assign { officer, branch } => {
                 self.u8(TAG_ASSIGN_CASE);
-                self.optional(officer.as_deref(), Self::collection_label);
-                self.optional(branch.as_deref(), Self::collection_label);
+                self.optional(officer.as_deref(), Self::write_collection_label);
+                self.optional(branch.as_deref(), Self::write_collection_label);
             }
             CollectionAction::Promise { id, amount, due_on } => {
                 self.u8(TAG_PROMISE_TO_PAY);
@@ -75,16 +75,16 @@ impl FieldWriter {
 }
 
 impl FieldReader<'_> {
-    pub(super) fn collection_label(&mut self) -> Option<String> {
+    pub(super) fn read_collection_label(&mut self) -> Option<String> {
         String::from_utf8(self.list(LABEL_BYTES_MAX, Self::u8)?).ok()
     }
 
-    pub(crate) fn collection_order(&mut self) -> Option<CollectionCaseOperation> {
+    pub(crate) fn read_collection_operation(&mut self) -> Option<CollectionCaseOperation> {
         let loan_id = self.u128()?;
         let act = match self.u8()? {
             TAG_ASSIGN_CASE => CollectionAction::Assign {
-                officer: self.optional(Self::collection_label)?,
-                branch: self.optional(Self::collection_label)?,
+                officer: self.optional(Self::read_collection_label)?,
+                branch: self.optional(Self::read_collection_label)?,
             },
             TAG_PROMISE_TO_PAY => {
                 CollectionAction::Promise { id: self.u128()?, amount: self.amount()?, due_on: self.day()? }

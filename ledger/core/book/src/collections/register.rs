@@ -66,7 +66,7 @@ pub struct PromiseToPay {
 
 impl PromiseToPay {
     /// Updates the amount paid, from everything that the borrower has paid on the loan.
-    pub(super) fn count_payments(&mut self, paid_in_total: Money) {
+    pub(super) fn update_amount_paid(&mut self, paid_in_total: Money) {
         self.paid = (paid_in_total - self.paid_before).or_zero();
     }
 }
@@ -270,7 +270,7 @@ impl CollectionCaseRegister {
         let Some(loan) = loan else { return Status::LoanHasNothingToCollect };
         let promises = self.promises.entry(loan_id).or_default();
         if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
-            open.count_payments(loan.paid);
+            open.update_amount_paid(loan.paid);
             open.state = if open.paid >= open.amount { PromiseState::Kept } else { PromiseState::Replaced };
             self.open_promises.remove(&(open.due_on, loan_id));
         }
@@ -311,12 +311,12 @@ impl CollectionCaseRegister {
     }
 
     pub(crate) fn has_frozen(&self) -> bool {
-        self.records.has_frozen() || self.totals.has_frozen()
+        self.records.has_frozen_pages() || self.totals.has_frozen()
     }
 
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
         let to_page = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
-        self.records.take_frozen(Table::CollectionCases, pages_max, pages);
+        self.records.take_frozen_pages(Table::CollectionCases, pages_max, pages);
         let remaining = pages_max.saturating_sub(pages.len());
         pages.extend(self.totals.take_frozen(remaining).into_iter().map(to_page(Table::MonthEndTotals)));
     }
@@ -343,8 +343,8 @@ impl CollectionCaseRegister {
             writer.u64(u64::try_from(count).unwrap_or(u64::MAX));
         }
         writer.list(&self.teams, |writer, (officer, branch)| {
-            writer.collection_label(officer);
-            writer.collection_label(branch);
+            writer.write_collection_label(officer);
+            writer.write_collection_label(branch);
         });
         writer.map(&self.promises, |writer, (loan_id, promises)| {
             writer.u128(*loan_id);
@@ -372,7 +372,7 @@ impl CollectionCaseRegister {
         let mut count = || usize::try_from(reader.u64()?).ok();
         let (record_count, total_count, inherited_totals) = (count()?, count()?, count()?);
         let teams = reader.list(usize::from(u16::MAX), |reader| {
-            Some((reader.collection_label()?, reader.collection_label()?))
+            Some((reader.read_collection_label()?, reader.read_collection_label()?))
         })?;
         let promises =
             reader.map(|reader| Some((reader.u128()?, reader.list(PROMISES_PER_LOAN_MAX, read_promise)?)))?;

@@ -36,13 +36,13 @@ impl CollectionCaseRegister {
         let (records, mut index) = (&loans.register.records, to_usize(from));
         loop {
             if index < records.len() && !records.is_resident(index) {
-                let case = self.records.next_resident(index, usize::MAX);
-                index = records.next_resident(index, case);
+                let case = self.records.next_resident_slot(index, usize::MAX);
+                index = records.next_resident_slot(index, case);
             }
             let slot = LoanSlot::try_from(index).ok().filter(|_| index < records.len())?;
             let has_changed =
                 |began_at| records.is_resident(index) && loans.last_command_timestamp(slot) > began_at;
-            if !self.case_record(LoanLocation::Scheduled(slot)).has_ended()
+            if !self.case_record(LoanLocation::Scheduled(slot)).is_finished_reporting()
                 || began_at.is_some_and(has_changed)
             {
                 return Some(slot);
@@ -66,9 +66,9 @@ impl CollectionCaseRegister {
     pub(crate) fn retire_cases(&mut self, loans: &Loans, from: usize) -> Option<usize> {
         let records = &loans.register.records;
         let page = self.records.next_resident_page(from, records.indexed)?;
-        let slots = self
-            .records
-            .select_cold_slots(page, &|slot, case| case.has_ended() && !records.is_resident(slot));
+        let slots = self.records.select_cold_slots(page, &|slot, case| {
+            case.is_finished_reporting() && !records.is_resident(slot)
+        });
         self.records.evict(&slots);
         Some(page.saturating_add(1))
     }

@@ -3,7 +3,7 @@
 //! A list is one scan of the loan records that keeps only the best candidates for the page. Amounts that need
 //! a schedule are calculated for that page alone.
 
-use super::lending::{AllLoans, LoanLocation, OpenLoan};
+use super::lending::{AllLoans, LoanLocation, OpenLoanListEntry};
 use super::measures::{LoanTally, Measure, MonthlyLoanTotals, ReportingMonth, month_start};
 use super::register::{CollectionCaseRegister, PromiseState, PromiseToPay};
 use crate::loan::money::Money;
@@ -210,11 +210,11 @@ struct ScanFilter<'a> {
 }
 
 impl ScanFilter<'_> {
-    fn has_product(&self, product: ProductId) -> bool {
+    fn matches_product(&self, product: ProductId) -> bool {
         self.product_ids.is_none_or(|ids| ids.contains(&product))
     }
 
-    fn has_team(&self, team: u16) -> bool {
+    fn matches_team(&self, team: u16) -> bool {
         self.teams.as_ref().is_none_or(|teams| teams.get(usize::from(team)) == Some(&true))
     }
 }
@@ -240,8 +240,8 @@ impl<'a> CollectionsView<'a> {
 
     #[inline]
     fn is_selected(self, selection: &ScanFilter<'_>, loan: LoanLocation) -> bool {
-        (selection.product_ids.is_none() || selection.has_product(self.book.product_id(loan)))
-            && (selection.teams.is_none() || selection.has_team(self.register.case_record(loan).team))
+        (selection.product_ids.is_none() || selection.matches_product(self.book.product_id(loan)))
+            && (selection.teams.is_none() || selection.matches_team(self.register.case_record(loan).team))
     }
 
     /// Returns the case of a loan, if the loan exists.
@@ -256,7 +256,7 @@ impl<'a> CollectionsView<'a> {
         let product_id = self.book.product_id(found);
         let mut promises = self.register.promises.get(&loan_id).cloned().unwrap_or_default();
         if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
-            open.count_payments(loan.paid);
+            open.update_amount_paid(loan.paid);
         }
         Some(LoanCollectionCase {
             loan_id,
@@ -277,7 +277,7 @@ impl<'a> CollectionsView<'a> {
     }
 
     /// Returns up to `limit` overdue loans that follow a cursor.
-    pub fn work_list(
+    pub fn overdue_work_list(
         self,
         filter: &LoanFilter,
         overdue: OverdueLoanSelection,
@@ -286,7 +286,7 @@ impl<'a> CollectionsView<'a> {
         let today = self.book.loans.today();
         let days = i64::from(overdue.days_min.max(1))..=i64::from(overdue.days_max);
         self.select_case_page(filter, (after, limit), |loan| {
-            let OpenLoan { id, principal, first_unpaid_on: since, .. } = loan;
+            let OpenLoanListEntry { id, principal, first_unpaid_on: since, .. } = loan;
             let is_listed = days.contains(&i64::from(since.days_until(today)))
                 && principal.get() >= i128::from(overdue.amount_min);
             is_listed.then(|| match overdue.sort {
@@ -320,7 +320,7 @@ impl<'a> CollectionsView<'a> {
         self,
         filter: &LoanFilter,
         (after, limit): (Option<ListCursor>, usize),
-        position: impl Fn(OpenLoan) -> Option<ListCursor>,
+        position: impl Fn(OpenLoanListEntry) -> Option<ListCursor>,
     ) -> CasePage {
         let selection = self.prepare_scan_filter(filter);
         let (mut total, mut remaining) = (0_u64, 0_usize);
@@ -365,7 +365,7 @@ impl<'a> CollectionsView<'a> {
         let mut sums: BTreeMap<(LedgerCode, String, Day, Measure, i32), LoanTally> = BTreeMap::new();
         let mut add =
             |month_end: Day, (product, team, measure, detail): (ProductId, u16, Measure, i32), tally| {
-                let is_selected = selection.has_product(product) && selection.has_team(team);
+                let is_selected = selection.matches_product(product) && selection.matches_team(team);
                 let Some(terms) = self.book.loans.product(product).filter(|_| is_selected) else { return };
                 let group = match by {
                     GroupBy::Total => String::new(),

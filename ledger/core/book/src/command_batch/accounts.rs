@@ -1,6 +1,6 @@
 //! The `create_accounts` command.
 
-use super::envelope::{EnvelopeStatuses, ImportFields};
+use super::envelope::{EnvelopeStatuses, ImportEnvelope};
 use super::{BatchProcessor, BatchTimestamps, EventPosition};
 use crate::account::{Account, AccountFlags};
 use crate::book::Book;
@@ -26,7 +26,7 @@ pub(super) fn check_envelope(
     account: &Account,
     timestamps: BatchTimestamps,
 ) -> Option<Status> {
-    let origin = ImportFields {
+    let origin = ImportEnvelope {
         batch_imported: first.flags.contains(AccountFlags::IMPORTED),
         event_imported: account.flags.contains(AccountFlags::IMPORTED),
         timestamp: account.timestamp,

@@ -6,7 +6,7 @@ use crate::quantity::Timestamp;
 
 /// Whether an event and its batch are imported. The first event decides for the batch.
 #[derive(Clone, Copy)]
-pub(super) struct ImportFields {
+pub(super) struct ImportEnvelope {
     pub(super) batch_imported: bool,
     pub(super) event_imported: bool,
     pub(super) timestamp: Timestamp,
@@ -21,7 +21,7 @@ pub(super) struct EnvelopeStatuses<S> {
     pub(super) timestamp_must_not_advance: S,
 }
 
-impl ImportFields {
+impl ImportEnvelope {
     /// Returns the status of the first violated rule, if any.
     #[inline]
     pub(super) fn first_violation<S: Copy>(

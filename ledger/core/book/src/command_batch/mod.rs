@@ -106,7 +106,7 @@ pub(crate) fn run<B: BatchProcessor>(
             prefetched = index.saturating_add(B::look_ahead(book, events, index));
         }
         if B::is_linked(event) {
-            run_chain::<B>(
+            run_linked_chain::<B>(
                 book,
                 events,
                 EventPosition { index, timestamps, chain: Timestamp::ZERO },
@@ -148,7 +148,7 @@ impl LinkedChainExtent {
     }
 }
 
-fn run_chain<B: BatchProcessor>(
+fn run_linked_chain<B: BatchProcessor>(
     book: &mut Book,
     events: &[B::Event],
     start: EventPosition,
@@ -156,7 +156,7 @@ fn run_chain<B: BatchProcessor>(
     results: &mut Vec<B::Output>,
 ) {
     let chain = LinkedChainExtent::starting_at::<B>(events, start.index);
-    match plan_chain::<B>(book, events, start, &chain, prefetch) {
+    match plan_linked_chain::<B>(book, events, start, &chain, prefetch) {
         Ok(plans) => results.extend(plans.iter().map(|plan| B::post(book, plan))),
         Err(failure) => {
             B::record_rejection(book, &events[failure.index], failure.rejected.status);
@@ -205,12 +205,12 @@ pub(crate) fn plan_as_one_chain<B: BatchProcessor>(
     let timestamps = BatchTimestamps::ending_at(events.len(), B::TIMESTAMPS_PER_EVENT, last);
     let start = EventPosition { index: 0, timestamps, chain: Timestamp::ZERO };
     let chain = LinkedChainExtent { end: events.len(), is_open: false };
-    plan_chain::<B>(book, events, start, &chain, prefetch).ok()
+    plan_linked_chain::<B>(book, events, start, &chain, prefetch).ok()
 }
 
 /// Plans each member against the planned effects of the previous ones, or returns the member that fails the
 /// chain and why.
-fn plan_chain<B: BatchProcessor>(
+fn plan_linked_chain<B: BatchProcessor>(
     book: &Book,
     events: &[B::Event],
     start: EventPosition,

@@ -5,7 +5,7 @@ use super::{BatchProcessor, EventPosition};
 use crate::account::AccountFlags;
 use crate::bank_ids::Originator;
 use crate::book::Book;
-use crate::opening::{AccountOpening, next_timestamp};
+use crate::opening::{AccountOpening, opening_transfer_timestamp};
 use crate::outcome::{OpeningStatus, Outcome};
 use crate::plan::{
     AccountPlan, AccountRequest, PlannedChainChanges, PlanningView, TransferPlan, TransferRequest, reject,
@@ -59,7 +59,7 @@ impl BatchProcessor for AccountOpeningBatch {
         if !event.has_balance() {
             return Ok(AccountOpeningPlan { account, transfer: None });
         }
-        plan_balance(view, event, account, timestamp)
+        plan_opening_balance(view, event, account, timestamp)
     }
 
     fn preview(overlay: &mut PlannedChainChanges, book: &Book, plan: &AccountOpeningPlan) {
@@ -96,7 +96,7 @@ impl BatchProcessor for AccountOpeningBatch {
 }
 
 /// Plans the opening balance transfer as if the account were already open.
-fn plan_balance(
+fn plan_opening_balance(
     view: PlanningView<'_>,
     event: &AccountOpening,
     account: AccountPlan,
@@ -107,10 +107,10 @@ fn plan_balance(
     overlay.add_planned_account(view.book, &account);
     let view = PlanningView { overlay: Some(&overlay), ..view };
     let (timestamp_after, chain, originator) =
-        (next_timestamp(timestamp), Timestamp::ZERO, Originator::Client);
+        (opening_transfer_timestamp(timestamp), Timestamp::ZERO, Originator::Client);
     let request =
         TransferRequest { transfer: &transfer, timestamp: timestamp_after, chain, initiator: originator };
-    match view.plan_in_command(request, (&[], 0)) {
+    match view.plan_transfer_in_command(request, (&[], 0)) {
         Ok(plan) => Ok(AccountOpeningPlan { transfer: Some(plan), account }),
         Err(rejection) => {
             let status = OpeningStatus {

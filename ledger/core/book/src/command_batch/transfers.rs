@@ -1,6 +1,6 @@
 //! The `create_transfers` command, with and without resulting balances, and the bank's own postings.
 
-use super::envelope::{EnvelopeStatuses, ImportFields};
+use super::envelope::{EnvelopeStatuses, ImportEnvelope};
 use super::{BatchProcessor, EventPosition};
 use crate::bank_ids::Originator;
 use crate::book::Book;
@@ -27,7 +27,7 @@ fn plan_batch_transfer(
     originator: Originator,
 ) -> Result<TransferPlan, Outcome<Status>> {
     let transfer = &events[position.index];
-    let origin = ImportFields {
+    let origin = ImportEnvelope {
         batch_imported: events[0].flags.contains(TransferFlags::IMPORTED),
         event_imported: transfer.flags.contains(TransferFlags::IMPORTED),
         timestamp: transfer.timestamp,
@@ -36,7 +36,7 @@ fn plan_batch_transfer(
     if let Some(status) = origin.first_violation(position.timestamps, &ENVELOPE_REJECTIONS) {
         return Err(reject(status, timestamp));
     }
-    view.plan_in_command(
+    view.plan_transfer_in_command(
         TransferRequest { transfer, timestamp, chain: position.chain, initiator: originator },
         (events, position.index),
     )
@@ -86,7 +86,7 @@ impl BatchProcessor for TransferBatch {
         // The request is consumed by its first attempt, whatever the outcome.
         book.purposes.remainders.remove(&event.id);
         if debits_clearing_account(event) && status.is_checked_after_id() {
-            book.burn_leg(event.id, status);
+            book.burn_leg_id(event.id, status);
         } else if status.burns_id() {
             book.mark_id_permanently_rejected(event.id);
         }

@@ -7,18 +7,18 @@ use crate::codec::{FieldReader, FieldWriter};
 use crate::quantity::{Amount, LedgerCode};
 
 impl FieldWriter {
-    pub(crate) fn hash(&mut self, hash: &Hash) {
+    pub(crate) fn write_hash(&mut self, hash: &Hash) {
         self.bytes.extend_from_slice(hash);
     }
 
-    pub(crate) fn credit_decision(&mut self, decision: &CreditDecision) {
+    pub(crate) fn write_credit_decision(&mut self, decision: &CreditDecision) {
         self.u128(decision.id);
         for hash in [&decision.model, &decision.policy, &decision.features, &decision.hash] {
-            self.hash(hash);
+            self.write_hash(hash);
         }
         self.u8(decision.outcome.number());
         self.u8(decision.cause.number());
-        self.score_scale(decision.scale);
+        self.write_score_scale(decision.scale);
         self.u64(decision.score.get().cast_unsigned());
         self.u32(decision.ledger.get());
         self.amount(decision.amount);
@@ -27,7 +27,7 @@ impl FieldWriter {
         self.optional(decision.periods, Self::u32);
         self.list(&decision.shared, |writer, shared| {
             writer.u128(shared.consent);
-            writer.hash(&shared.record);
+            writer.write_hash(&shared.record);
         });
         self.optional(decision.sandbox, |writer, sandbox| {
             writer.u32(sandbox.approvals);
@@ -36,31 +36,31 @@ impl FieldWriter {
         });
     }
 
-    pub(crate) fn score_scale(&mut self, scale: ScoreScale) {
+    pub(crate) fn write_score_scale(&mut self, scale: ScoreScale) {
         self.u8(scale.number());
     }
 }
 
 impl FieldReader<'_> {
-    pub(crate) fn hash(&mut self) -> Option<Hash> {
+    pub(crate) fn read_hash(&mut self) -> Option<Hash> {
         let halves = [self.u128()?.to_le_bytes(), self.u128()?.to_le_bytes()];
         halves.as_flattened().try_into().ok()
     }
 
-    pub(crate) fn score_scale(&mut self) -> Option<ScoreScale> {
+    pub(crate) fn read_score_scale(&mut self) -> Option<ScoreScale> {
         ScoreScale::from_number(self.u8()?)
     }
 
-    pub(crate) fn credit_decision(&mut self) -> Option<CreditDecision> {
+    pub(crate) fn read_credit_decision(&mut self) -> Option<CreditDecision> {
         Some(CreditDecision {
             id: self.u128()?,
-            model: self.hash()?,
-            policy: self.hash()?,
-            features: self.hash()?,
-            hash: self.hash()?,
+            model: self.read_hash()?,
+            policy: self.read_hash()?,
+            features: self.read_hash()?,
+            hash: self.read_hash()?,
             outcome: DecisionOutcome::from_number(self.u8()?)?,
             cause: DecisionCause::from_number(self.u8()?)?,
-            scale: self.score_scale()?,
+            scale: self.read_score_scale()?,
             score: Score::new(self.u64()?.cast_signed()),
             ledger: LedgerCode::new(self.u32()?),
             amount: Amount::new(self.u128()?),
@@ -68,7 +68,7 @@ impl FieldReader<'_> {
             annual_rate: self.optional(Self::percent)?,
             periods: self.optional(Self::u32)?,
             shared: self.list(SHARED_MAX, |reader| {
-                Some(SharedRecord { consent: reader.u128()?, record: reader.hash()? })
+                Some(SharedRecord { consent: reader.u128()?, record: reader.read_hash()? })
             })?,
             sandbox: self.optional(|reader| {
                 Some(Sandbox {

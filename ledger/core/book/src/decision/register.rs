@@ -336,7 +336,7 @@ impl Decisions {
     }
 
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
-        self.records.take_frozen(Table::DecisionRecords, pages_max, pages);
+        self.records.take_frozen_pages(Table::DecisionRecords, pages_max, pages);
     }
 
     /// Serializes the models, the policies and the table length. Empty for a book without decisions.
@@ -348,14 +348,14 @@ impl Decisions {
         writer.u32(to_u32(self.records.len()));
         writer.u32(to_u32(self.models.len()));
         for model in &self.models {
-            writer.hash(&model.hash);
+            writer.write_hash(&model.hash);
             writer.u32(model.ledger.get());
-            writer.score_scale(model.scale);
+            writer.write_score_scale(model.scale);
             writer.u64(model.approvals);
             writer.u128(model.approved);
         }
         writer.u32(to_u32(self.policies.len()));
-        self.policies.iter().for_each(|policy| writer.hash(policy));
+        self.policies.iter().for_each(|policy| writer.write_hash(policy));
         writer.bytes
     }
 
@@ -375,14 +375,14 @@ impl Decisions {
                 return None;
             }
             for position in 0..reader.u32()? {
-                let (hash, ledger) = (reader.hash()?, LedgerCode::new(reader.u32()?));
-                let scale = reader.score_scale()?;
+                let (hash, ledger) = (reader.read_hash()?, LedgerCode::new(reader.u32()?));
+                let scale = reader.read_score_scale()?;
                 let (approvals, approved) = (reader.u64()?, reader.u128()?);
                 decisions.models.push(RegisteredModel { hash, ledger, scale, approvals, approved });
                 decisions.model_indices.insert((hash, ledger), position);
             }
             for position in 0..reader.u32()? {
-                let hash = reader.hash()?;
+                let hash = reader.read_hash()?;
                 decisions.policies.push(hash);
                 decisions.policy_indices.insert(hash, position);
             }
@@ -408,11 +408,11 @@ impl Decisions {
 
     /// Passes the complete decision state to a callback as bytes. Equal books produce equal bytes.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.feed_under(Behaviour::FIRST, sink);
+        self.feed_for_behaviour_version(Behaviour::FIRST, sink);
     }
 
     /// Like [`Decisions::feed`], in the form of a behaviour version. From version 6 on, retired pages are not read.
-    pub fn feed_under(&self, behaviour: Behaviour, sink: &mut dyn FnMut(&[u8])) {
+    pub fn feed_for_behaviour_version(&self, behaviour: Behaviour, sink: &mut dyn FnMut(&[u8])) {
         if self.records.is_empty() {
             return;
         }

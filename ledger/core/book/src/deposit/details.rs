@@ -58,7 +58,7 @@ impl DepositDetails {
     }
 
     /// Returns the part of a deposit's balance that has not reached its value date yet.
-    pub(crate) fn future_valued(&self, index: u32) -> i128 {
+    pub(crate) fn future_valued_amount(&self, index: u32) -> i128 {
         if self.future_valued.is_empty() {
             return 0;
         }
@@ -88,7 +88,7 @@ impl DepositDetails {
     }
 
     /// Records the overdrawn days charged, unless there were none.
-    pub(crate) fn record_overdrawn(&mut self, index: u32, charged: OverdrawnDays) {
+    pub(crate) fn record_overdrawn_days(&mut self, index: u32, charged: OverdrawnDays) {
         if charged != OverdrawnDays::default() {
             self.overdrawn.insert(index, charged);
         }
@@ -96,14 +96,14 @@ impl DepositDetails {
 
     /// Records the payment count of a past month that exceeded the free allowance. Discards months before
     /// `since`.
-    pub(crate) fn record_payments(&mut self, index: u32, (month, count): (i32, u16), since: i32) {
-        self.prune_payments(index, since);
+    pub(crate) fn record_payment_count(&mut self, index: u32, (month, count): (i32, u16), since: i32) {
+        self.prune_payment_counts(index, since);
         if month >= since {
             self.payment_counts.insert((index, month), count);
         }
     }
 
-    fn prune_payments(&mut self, index: u32, before: i32) {
+    fn prune_payment_counts(&mut self, index: u32, before: i32) {
         while let Some(month) =
             self.payment_counts.range((index, i32::MIN)..(index, before)).next().map(|(month, _)| *month)
         {
@@ -146,7 +146,7 @@ impl DepositDetails {
 
     /// Discards the data of a deposit that stops earning or restarts.
     pub(crate) fn clear_deposit(&mut self, index: u32) {
-        self.prune_payments(index, i32::MAX);
+        self.prune_payment_counts(index, i32::MAX);
         self.penalties.remove(&index);
         self.overdrawn.remove(&index);
         self.past_overdrafts.clear(index);

@@ -43,7 +43,12 @@ impl PastOverdrafts {
     }
 
     /// Retains the overdrawn days of a period, given the closing balance from each day on.
-    pub(crate) fn record_days(&mut self, index: u32, balances: &[(Day, i128)], (first, end): (Day, Day)) {
+    pub(crate) fn record_overdrawn_days(
+        &mut self,
+        index: u32,
+        balances: &[(Day, i128)],
+        (first, end): (Day, Day),
+    ) {
         let ends = balances.iter().skip(1).map(|(on, _)| *on).chain([Day::MAX]);
         for ((from, balance), to) in balances.iter().zip(ends) {
             self.record_range(

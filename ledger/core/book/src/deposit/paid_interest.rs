@@ -57,15 +57,15 @@ pub(crate) struct ValueDateChange {
 }
 
 /// Returns the part of a day's net outflow that is drawn from non-earning interest.
-pub(super) fn interest_drawn(idle: i128, net_movement: i128) -> i128 {
+pub(super) fn non_earning_interest_drawn(idle: i128, net_movement: i128) -> i128 {
     net_movement.saturating_neg().clamp(0, idle.max(0))
 }
 
 /// Returns the cumulative non-earning interest drawn by each day, and the amount remaining.
-fn cumulative_draws(days: &[ValueDateChanges]) -> (Vec<(Day, i128)>, i128) {
+fn cumulative_interest_drawn(days: &[ValueDateChanges]) -> (Vec<(Day, i128)>, i128) {
     let (mut idle, mut sum) = (0_i128, 0_i128);
     let sums = days.iter().map(|day| {
-        let drawn_amount = interest_drawn(idle, day.net_movement);
+        let drawn_amount = non_earning_interest_drawn(idle, day.net_movement);
         sum = sum.saturating_add(drawn_amount);
         idle = idle.saturating_sub(drawn_amount).saturating_add(day.posted);
         (day.on, sum)
@@ -75,7 +75,10 @@ fn cumulative_draws(days: &[ValueDateChanges]) -> (Vec<(Day, i128)>, i128) {
 
 /// Returns the cumulative non-earning interest drawn by each day as known on that day, when a payment that
 /// was reversed later still counted.
-fn draws_by_day(days: &[ValueDateChanges], reversals: &[(u128, TakenBack)]) -> Vec<(Day, i128)> {
+fn interest_drawn_as_known_by_day(
+    days: &[ValueDateChanges],
+    reversals: &[(u128, TakenBack)],
+) -> Vec<(Day, i128)> {
     let ends: BTreeSet<Day> = reversals.iter().map(|(_, reversal)| reversal.since()).collect();
     let (mut sums, mut from) = (Vec::new(), Day::MIN);
     for end in ends.into_iter().chain([Day::MAX]) {
@@ -84,7 +87,7 @@ fn draws_by_day(days: &[ValueDateChanges], reversals: &[(u128, TakenBack)]) -> V
             adjust_value_day(&mut days_as_known, reversal.paid_on, reversal.amount, 0);
             adjust_value_day(&mut days_as_known, reversal.back_on, reversal.amount.saturating_neg(), 0);
         }
-        let (draws, _) = cumulative_draws(&days_as_known);
+        let (draws, _) = cumulative_interest_drawn(&days_as_known);
         sums.push((from, step_amount_on(&draws, from)));
         sums.extend(draws.into_iter().filter(|(on, _)| *on > from && *on < end));
         from = end;
@@ -106,9 +109,9 @@ fn adjust_value_day(days: &mut Vec<ValueDateChanges>, on: Day, net_movement: i12
 }
 
 /// Merges the two oldest days into one.
-pub(super) fn merge_oldest(days: &mut Vec<ValueDateChanges>) {
+pub(super) fn merge_two_oldest_days(days: &mut Vec<ValueDateChanges>) {
     let [first, second, ..] = days.as_slice() else { return };
-    let (sums, idle) = cumulative_draws(&[*first, *second]);
+    let (sums, idle) = cumulative_interest_drawn(&[*first, *second]);
     let drawn_amount = sums.last().map_or(0, |(_, drawn_amount)| *drawn_amount);
     let net_movement = first.net_movement.saturating_add(second.net_movement).saturating_add(drawn_amount);
     let merged = ValueDateChanges { on: second.on, net_movement, posted: idle };
@@ -131,7 +134,7 @@ impl NonEarningInterestState {
 
     /// Returns the part of a balance that does not earn interest.
     pub(crate) fn non_earning_amount(&self, balance: i128) -> i128 {
-        self.idle.saturating_sub(interest_drawn(self.idle, balance.saturating_sub(self.opening)))
+        self.idle.saturating_sub(non_earning_interest_drawn(self.idle, balance.saturating_sub(self.opening)))
     }
 
     /// Completes the current day if it is before `today`.
@@ -151,7 +154,7 @@ impl NonEarningInterestState {
     }
 
     /// Adds interest to the last completed day if it was posted on that day, otherwise to a new entry.
-    fn add_posted(&mut self, on: Day, net: i128) {
+    fn add_posted_interest(&mut self, on: Day, net: i128) {
         match self.days.last_mut() {
             Some(last) if last.on == on => last.posted = last.posted.saturating_add(net),
             Some(_) | None => self.days.push(ValueDateChanges { on, net_movement: 0, posted: net }),
@@ -166,7 +169,7 @@ impl NonEarningInterestState {
             self.on = today.plus_days(1).unwrap_or(today);
         }
         if net != 0 {
-            self.add_posted(today, net);
+            self.add_posted_interest(today, net);
         }
         self.idle = self.idle.saturating_add(net);
         self.opening = self.opening.saturating_add(net);
@@ -179,7 +182,7 @@ impl NonEarningInterestState {
         let bounded = self.idle.clamp(minimum, self.opening.max(0));
         if bounded != self.idle {
             let on = self.days.last().map_or(self.on, |last| last.on);
-            self.add_posted(on, bounded.saturating_sub(self.idle));
+            self.add_posted_interest(on, bounded.saturating_sub(self.idle));
             self.idle = bounded;
         }
     }
@@ -199,7 +202,7 @@ impl NonEarningInterestState {
             net_movement: balance.saturating_sub(self.opening),
             posted: 0,
         });
-        let before = draws_by_day(&days, &self.reversals);
+        let before = interest_drawn_as_known_by_day(&days, &self.reversals);
         for (on, amount) in &changed.net_movement {
             adjust_value_day(&mut days, *on, *amount, 0);
         }
@@ -207,11 +210,11 @@ impl NonEarningInterestState {
             adjust_value_day(&mut days, *on, 0, *net);
         }
         let reversals = changed.reversals.clone();
-        let after = draws_by_day(&days, &reversals);
+        let after = interest_drawn_as_known_by_day(&days, &reversals);
         let current_day = days.pop().unwrap_or(ValueDateChanges { on: self.on, net_movement: 0, posted: 0 });
         let balance = posted.iter().fold(balance, |sum, (_, net)| sum.saturating_add(*net));
         let opening = balance.saturating_sub(current_day.net_movement);
-        let (_, idle) = cumulative_draws(&days);
+        let (_, idle) = cumulative_interest_drawn(&days);
         let on_days: BTreeSet<Day> = before.iter().chain(&after).map(|(on, _)| *on).collect();
         let extra_earning = on_days
             .into_iter()

@@ -9,7 +9,7 @@ use super::register::{DepositRecord, Deposits, day_from_number};
 use fen_terms::Day;
 
 /// Returns the truncated month number that a record stores.
-fn month_code(month: i32) -> u8 {
+fn truncated_month_number(month: i32) -> u8 {
     let [month_code, ..] = month.to_le_bytes();
     month_code
 }
@@ -27,7 +27,7 @@ impl DepositRecord {
     }
 
     /// Returns the number of payments to charge for, and the number whose charge is to be refunded.
-    pub(crate) fn charged_payments(&self) -> (u32, u32) {
+    pub(crate) fn charge_and_refund_counts(&self) -> (u32, u32) {
         let payments = self.payments.cast_signed();
         (payments.max(0).unsigned_abs(), payments.min(0).unsigned_abs())
     }
@@ -36,15 +36,15 @@ impl DepositRecord {
 impl Deposits {
     /// Returns whether a deposit's payments incur a charge and are therefore counted.
     pub(crate) fn charges_for_payments(&self, index: u32) -> bool {
-        !self.newest_version(index).charges.payment.is_zero()
+        !self.newest_product_version(index).charges.payment.is_zero()
     }
 
     /// Returns the number of free outgoing payments per month.
-    pub(crate) fn free_payments(&self, index: u32) -> u16 {
-        self.newest_version(index).charges.free_payments
+    pub(crate) fn free_payments_per_month(&self, index: u32) -> u16 {
+        self.newest_product_version(index).charges.free_payments
     }
 
-    fn newest_version(&self, index: u32) -> &DepositProduct {
+    fn newest_product_version(&self, index: u32) -> &DepositProduct {
         let agreed = self.product_version_at(self.record(index).version);
         self.current_product_version(agreed.id).map_or(agreed, |(_, newest)| newest)
     }
@@ -57,18 +57,25 @@ impl Deposits {
 
     /// Counts an outgoing payment from a deposit.
     pub(crate) fn count_payment(&mut self, index: u32, today: Day) {
-        let (free, current_month, since) =
-            (self.free_payments(index), year_month_number(today), self.first_refundable_month(index, today));
+        let (free, current_month, since) = (
+            self.free_payments_per_month(index),
+            year_month_number(today),
+            self.first_refundable_month(index, today),
+        );
         let (last, before) = self.record(index).last_payment_month_and_count();
         let mut count = 1;
-        if last == month_code(current_month) {
+        if last == truncated_month_number(current_month) {
             count = before.saturating_add(1);
         } else if before > free {
-            let months_ago = i32::from(month_code(current_month).wrapping_sub(last));
-            self.details.record_payments(index, (current_month.saturating_sub(months_ago), before), since);
+            let months_ago = i32::from(truncated_month_number(current_month).wrapping_sub(last));
+            self.details.record_payment_count(
+                index,
+                (current_month.saturating_sub(months_ago), before),
+                since,
+            );
         }
         let record = self.record_mut(index);
-        record.set_last_payment_month_and_count(month_code(current_month), count);
+        record.set_last_payment_month_and_count(truncated_month_number(current_month), count);
         if count > free {
             record.payments = record.payments.wrapping_add(1);
         }
@@ -76,14 +83,14 @@ impl Deposits {
 
     /// Removes a reversed payment made on `paid_on` from the counts.
     pub(crate) fn uncount_payment(&mut self, index: u32, paid_on: Day, today: Day) {
-        let (free, payment_month) = (self.free_payments(index), year_month_number(paid_on));
+        let (free, payment_month) = (self.free_payments_per_month(index), year_month_number(paid_on));
         if payment_month < self.first_refundable_month(index, today)
             || paid_on < day_from_number(self.record(index).opened_on)
         {
             return;
         }
         let (last, mut count) = self.record(index).last_payment_month_and_count();
-        if last == month_code(payment_month) {
+        if last == truncated_month_number(payment_month) {
             self.record_mut(index).set_last_payment_month_and_count(last, count.saturating_sub(1));
         } else {
             count = self.details.uncount_payment(index, payment_month);

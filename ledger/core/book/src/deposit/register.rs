@@ -204,7 +204,7 @@ impl Deposits {
             record.since >= today.number() && record.last_activity_on == today.number() && record.idle <= 0;
         if is_current
             && !self.tracks_paid_interest(index)
-            && !self.is_term(index)
+            && !self.is_term_deposit(index)
             && !self.charges_for_payments(index)
         {
             self.up_to_date.insert(record.account, today);
@@ -212,7 +212,7 @@ impl Deposits {
     }
 
     /// Returns whether a deposit has a fixed term.
-    pub(crate) fn is_term(&self, index: u32) -> bool {
+    pub(crate) fn is_term_deposit(&self, index: u32) -> bool {
         self.product_version_at(self.record(index).version).terms.term.is_some()
     }
 
@@ -231,7 +231,7 @@ impl Deposits {
         for index in 0..to_u32(self.records.len()) {
             let payments = self.record(index).payments;
             if payments > 0 {
-                let free = u32::from(self.free_payments(index));
+                let free = u32::from(self.free_payments_per_month(index));
                 self.record_mut(index).payments = payments.saturating_sub(free);
             }
         }
@@ -260,7 +260,7 @@ impl Deposits {
     }
 
     /// Returns the first day at the start of which a sweep, a posting or a dormancy check is due.
-    pub(crate) fn first_wake(&self) -> Option<Day> {
+    pub(crate) fn next_wake_date(&self) -> Option<Day> {
         let first = |of: &BTreeSet<(i32, u32)>| of.first().map(|(on, _)| day_from_number(*on));
         [first(&self.wakes), first(&self.dormancy_checks), self.sweeps.next_check_on()]
             .into_iter()
@@ -326,13 +326,13 @@ impl Deposits {
             return;
         }
         self.accruals.mark_changed(index);
-        self.push_step(index, since, balance.saturating_sub(idle));
+        self.push_closing_balance(index, since, balance.saturating_sub(idle));
         self.record_mut(index).since = today.number();
     }
 
     /// Returns the part of a deposit's balance that earns no interest today.
     pub(crate) fn non_earning_balance(&self, index: u32) -> i128 {
-        self.record(index).idle.saturating_add(self.details.future_valued(index))
+        self.record(index).idle.saturating_add(self.details.future_valued_amount(index))
     }
 
     /// Returns every version of a product, newest first, each with its index among all versions.
@@ -351,7 +351,7 @@ impl Deposits {
     }
 
     /// Appends the newest closing balance.
-    fn push_step(&mut self, index: u32, on: i32, balance: i128) {
+    fn push_closing_balance(&mut self, index: u32, on: i32, balance: i128) {
         let last_step = self.record(index).last_step;
         let step = Step { balance, on, next: 0, reserved: 0 };
         let number = if let Some(free) = self.free.checked_sub(1) {
@@ -410,9 +410,9 @@ impl Deposits {
                 }
             }
         }
-        self.prune_steps_before(index, Day::MAX);
+        self.prune_balance_history_before(index, Day::MAX);
         for (on, balance) in shifted {
-            self.push_step(index, on.number(), balance);
+            self.push_closing_balance(index, on.number(), balance);
         }
     }
 
@@ -423,7 +423,7 @@ impl Deposits {
     }
 
     /// Returns whether any deposits exist, open or closed.
-    pub(crate) fn has_any(&self) -> bool {
+    pub(crate) fn has_deposits(&self) -> bool {
         !self.records.is_empty()
     }
 
@@ -449,14 +449,15 @@ impl Deposits {
             balances.push((day_from_number(step.on), step.balance));
             next = step.next;
         }
-        let non_earning =
-            self.non_earning_interest(index, present).saturating_add(self.details.future_valued(index));
+        let non_earning = self
+            .non_earning_interest(index, present)
+            .saturating_add(self.details.future_valued_amount(index));
         balances.push((day_from_number(record.since), present.saturating_sub(non_earning)));
         balances
     }
 
     /// Frees the closing balances that are not needed for `from` or any later day.
-    pub(crate) fn prune_steps_before(&mut self, index: u32, from: Day) {
+    pub(crate) fn prune_balance_history_before(&mut self, index: u32, from: Day) {
         while let Some(first) = self.record(index).first_step.checked_sub(1) {
             let next = self.steps.get(to_usize(first)).next;
             let ends = next

@@ -8,7 +8,9 @@
 //! table.
 
 use super::index::{to_u32, to_usize};
-use super::paid_interest::{NonEarningInterestState, ValueDateChanges, interest_drawn, merge_oldest};
+use super::paid_interest::{
+    NonEarningInterestState, ValueDateChanges, merge_two_oldest_days, non_earning_interest_drawn,
+};
 use crate::pages::{PagedTable, per_page};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +22,7 @@ const DAYS_BYTES_MAX: usize = 598;
 /// A deposit's value days in packed form.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(crate) struct PackedDays {
+pub(crate) struct PackedValueDays {
     opening: i128,
     idle: i128,
     /// The deposit's index plus one, or zero if the record is free.
@@ -31,21 +33,22 @@ pub(crate) struct PackedDays {
     days: [u8; DAYS_BYTES_MAX],
 }
 
-const _: () = assert!(size_of::<PackedDays>() == 640, "a record has no padding and fills whole cache lines");
+const _: () =
+    assert!(size_of::<PackedValueDays>() == 640, "a record has no padding and fills whole cache lines");
 
-impl Default for PackedDays {
+impl Default for PackedValueDays {
     fn default() -> Self {
         Self::new_zeroed()
     }
 }
 
 /// The paged table of records.
-pub(crate) type PackedTable = PagedTable<PackedDays, { per_page::<PackedDays>() }>;
+pub(crate) type PackedValueDaysTable = PagedTable<PackedValueDays, { per_page::<PackedValueDays>() }>;
 
 /// The value days of all deposits. See the module documentation.
 #[derive(Default)]
 pub(crate) struct ValueDays {
-    pub(crate) table: PackedTable,
+    pub(crate) table: PackedValueDaysTable,
     /// Record numbers by deposit index.
     by_deposit: BTreeMap<u32, u32>,
     free: BTreeSet<u32>,
@@ -114,12 +117,12 @@ fn decode_days(mut bytes: &[u8]) -> Option<Vec<ValueDateChanges>> {
     Some(days)
 }
 
-impl PackedDays {
+impl PackedValueDays {
     fn from_paid_interest(index: u32, paid: &NonEarningInterestState) -> Self {
         let mut days = paid.days.clone();
         let mut bytes = encode_days(&days);
         while bytes.len() > DAYS_BYTES_MAX {
-            merge_oldest(&mut days);
+            merge_two_oldest_days(&mut days);
             bytes = encode_days(&days);
         }
         let mut packed = Self {
@@ -144,7 +147,7 @@ impl PackedDays {
 impl ValueDays {
     /// Restores from a checkpoint's table and rebuilds the derived indexes. Returns `None` if a record is
     /// invalid.
-    pub(crate) fn restore(table: PackedTable) -> Option<Self> {
+    pub(crate) fn restore(table: PackedValueDaysTable) -> Option<Self> {
         let mut restored = Self { table, ..Self::default() };
         for (record, number) in restored.table.iter().zip(0_u32..) {
             match record.owner.checked_sub(1) {
@@ -175,14 +178,14 @@ impl ValueDays {
         self.by_deposit.last_key_value().is_none_or(|(index, _)| to_usize(*index) < deposits)
     }
 
-    fn packed_days(&self, index: u32) -> Option<&PackedDays> {
+    fn packed_days(&self, index: u32) -> Option<&PackedValueDays> {
         self.by_deposit.get(&index).map(|number| self.table.get(to_usize(*number)))
     }
 
     /// Returns the part of a deposit's balance that earns no interest, or `None` if its days are not tracked.
     pub(crate) fn non_earning_amount(&self, index: u32, balance: i128) -> Option<i128> {
-        let PackedDays { opening, idle, .. } = self.packed_days(index)?;
-        Some(idle.saturating_sub(interest_drawn(*idle, balance.saturating_sub(*opening))))
+        let PackedValueDays { opening, idle, .. } = self.packed_days(index)?;
+        Some(idle.saturating_sub(non_earning_interest_drawn(*idle, balance.saturating_sub(*opening))))
     }
 
     /// Returns whether the deposit's current day is earlier than `today`.
@@ -201,7 +204,7 @@ impl ValueDays {
 
     /// Stores a deposit's state.
     pub(crate) fn insert(&mut self, index: u32, paid: &NonEarningInterestState) {
-        let record = PackedDays::from_paid_interest(index, paid);
+        let record = PackedValueDays::from_paid_interest(index, paid);
         if let Some(number) = self.by_deposit.get(&index).copied().or_else(|| self.free.pop_first()) {
             *self.table.get_mut(to_usize(number)) = record;
             self.by_deposit.insert(index, number);
@@ -213,7 +216,7 @@ impl ValueDays {
 
     pub(crate) fn remove(&mut self, index: u32) {
         if let Some(number) = self.by_deposit.remove(&index) {
-            *self.table.get_mut(to_usize(number)) = PackedDays::default();
+            *self.table.get_mut(to_usize(number)) = PackedValueDays::default();
             self.free.insert(number);
         }
     }
@@ -280,7 +283,7 @@ mod tests {
         all.remove(9);
         all.insert(400, &paid(400));
         assert_eq!(all.table.len(), 300);
-        let mut table = PackedTable::new();
+        let mut table = PackedValueDaysTable::new();
         for record in all.table.iter() {
             table.push(*record);
         }

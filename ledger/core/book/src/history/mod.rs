@@ -26,13 +26,13 @@ impl Book {
         assert!(non_money.body.len() <= BODY_MAX, "a single-event command fits in a non-money record");
         let timestamp = self.tail.last_transfer_timestamp();
         for record in non_money.to_journal_records(timestamp) {
-            self.tail.reserve_record();
+            self.tail.reserve_record_space();
             self.tail.push(&record, [NO_SLOT, NO_SLOT]);
         }
     }
 
     /// Records an account's new limit.
-    pub(crate) fn record_limit(&mut self, account_id: AccountId, limit: Amount, timestamp: Timestamp) {
+    pub(crate) fn record_limit_change(&mut self, account_id: AccountId, limit: Amount, timestamp: Timestamp) {
         let ledger = self.accounts.slot_of(account_id).map(|slot| self.accounts.get(slot).ledger);
         self.write_non_money(&NonMoneyRecord {
             code: Code::new(LIMIT_CODE),
@@ -113,7 +113,7 @@ impl Book {
 
     /// Records an event on a receivable, under the receivable's id and with its debtor.
     fn record_receivable(&mut self, order: &AgreementOrder, id: u128, timestamp: Timestamp) {
-        let found = self.receivables.find_claim_index(id).map(|at| self.receivables.claim(at));
+        let found = self.receivables.find_claim_index(id).map(|at| self.receivables.claim_at(at));
         let (account_id, ledger) = found.map(|claim| (claim.debtor, claim.ledger)).unwrap_or_default();
         let order = AgreementOrder { account_id, ..order.clone() };
         self.write_non_money(&NonMoneyRecord {
@@ -159,7 +159,7 @@ impl Book {
     }
 
     /// Starts and records a business date. Does nothing if the date has already started.
-    pub(crate) fn begin_day(&mut self, day: Day, last_before: Timestamp) {
+    pub(crate) fn begin_business_date(&mut self, day: Day, last_before: Timestamp) {
         if self.loans.days.today().is_some_and(|today| day <= today) {
             return;
         }
@@ -187,8 +187,8 @@ mod tests {
     fn new_day_records_the_closed_day() {
         let mut book = Book::new();
         let day = |number| Day::from_number(number).unwrap();
-        book.begin_day(day(20_001), Timestamp::new(7));
-        book.begin_day(day(20_001), Timestamp::new(9));
+        book.begin_business_date(day(20_001), Timestamp::new(7));
+        book.begin_business_date(day(20_001), Timestamp::new(9));
         let record = last_in(&book.tail().open_chunk().records).unwrap();
         assert_eq!((record.day, record.stamp), (BusinessDate::new(20_001), Timestamp::new(7)));
         let closed = LoanCommand::DayEnd { through: BusinessDate::new(20_000), loans_max: 0 };

@@ -3,7 +3,7 @@
 //! distinct.
 
 use super::lifecycle::{Effect, LoanLifecycle};
-use super::product::exceeds;
+use super::product::percent_exceeds;
 use super::row::RowKind;
 use super::status::LoanStatus;
 use fen_terms::{Day, Span, Terms, Timing, spans};
@@ -30,10 +30,10 @@ impl LoanLifecycle<'_> {
         }
         let rest =
             self.restore_advance_payments(&advance, effect) + self.settle_if_covered_by_advance(effect);
-        self.add_overpaid(rest, on);
+        self.add_overpayment(rest, on);
         let after = self.due_dates();
         let is_deferred = after > before || after.last() > before.last();
-        let is_cheaper = exceeds(rate.percent, self.terms.rate.percent);
+        let is_cheaper = percent_exceeds(rate.percent, self.terms.rate.percent);
         if is_deferred || is_cheaper || self.days_past_due(on) < days_past_due {
             self.watch_after_concession(on, days_past_due);
         }
@@ -78,7 +78,7 @@ impl LoanLifecycle<'_> {
     pub(super) fn record_period_ending_on(&mut self, due_on: Day) {
         let row = self.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on == due_on);
         if let Some(span) = row.and_then(|row| row.span) {
-            self.record_period(span);
+            self.record_rescheduled_period(span);
         }
     }
 
@@ -90,12 +90,12 @@ impl LoanLifecycle<'_> {
         let timing = Timing::Dates { due_dates: vec![span.due], period: self.instalment_period() };
         let terms = Terms { timing, disbursed_on: span.from, ..self.terms.clone() };
         for span in spans(&terms).map_err(LoanStatus::Terms)? {
-            self.record_period(span);
+            self.record_rescheduled_period(span);
         }
-        self.assign_spans(ordinal)
+        self.assign_interest_periods(ordinal)
     }
 
-    fn record_period(&mut self, span: Span) {
+    fn record_rescheduled_period(&mut self, span: Span) {
         let is_new = !self.changed_periods.spans.iter().any(|known| has_same_dates(known, &span));
         if is_new && self.event_behaviour.prorates_rescheduled_periods() {
             self.changed_periods.spans.push(span);

@@ -174,7 +174,8 @@ impl Loans {
             && self.behaviour.separates_funder_interest();
         // A repricing wakes the loan earlier, and still does if a later product version withdrew it.
         let wakes_in_time = |wakes_on| {
-            let (expected, stored) = (self.wake_for_repricing(slot, wakes_on, accounts), record.wakes_on());
+            let (expected, stored) =
+                (self.wake_date_with_repricing(slot, wakes_on, accounts), record.wakes_on());
             let is_early = stored.is_some_and(|stored| expected.is_none_or(|expected| stored < expected));
             stored == expected || (is_early && self.may_reprice(slot))
         };
@@ -186,7 +187,8 @@ impl Loans {
         if !is_consistent {
             return Some(format!("loan {}: posted position does not match its events", loan.id));
         }
-        let accrual_matches = outlook.is_ok_and(|outlook| same_accrual(&outlook.unbilled, &unbilled, as_of));
+        let accrual_matches =
+            outlook.is_ok_and(|outlook| are_accruals_equivalent(&outlook.unbilled, &unbilled, as_of));
         let message = || {
             format!(
                 "loan {}: interest accrued according to its events does not match its product's totals",
@@ -199,10 +201,11 @@ impl Loans {
 
 /// Returns whether two representations of a loan's unbilled interest give the same amount on two sample days.
 /// Their lines may differ.
-fn same_accrual(one: &UnbilledAccrual, other: &UnbilledAccrual, as_of: Day) -> bool {
+fn are_accruals_equivalent(one: &UnbilledAccrual, other: &UnbilledAccrual, as_of: Day) -> bool {
     let mut difference = ProductUnbilledInterest::default();
     difference.replace_accrual(one, other);
-    let is_zero_after = |days| difference.exact_as_of(as_of.plus_days(days).unwrap_or(as_of)).is_zero();
+    let is_zero_after =
+        |days| difference.exact_accrued_as_of(as_of.plus_days(days).unwrap_or(as_of)).is_zero();
     difference.is_idle() || [1, 11].into_iter().all(is_zero_after)
 }
 

@@ -65,7 +65,7 @@ impl BankDays {
     /// Returns the last timestamp before a day that is started by a loan event or the first day-end, given
     /// the latest timestamp `before`. If the bank's first day is the current calendar date, it starts at
     /// midnight, so entries booked since then stay on it.
-    pub(crate) fn start_boundary(&self, day: Day, before: Timestamp) -> Timestamp {
+    pub(crate) fn last_timestamp_before_day(&self, day: Day, before: Timestamp) -> Timestamp {
         let is_first_today = self.starts.is_empty() && calendar_day(before) == day;
         let yesterday = day.plus_days(-1).filter(|_| is_first_today);
         yesterday.map_or(before, |yesterday| end_of_calendar_day(yesterday).min(before))
@@ -180,8 +180,9 @@ mod tests {
     fn first_loan_keeps_todays_entries_on_their_date() {
         let mut days = BankDays::default();
         let (midnight, noon) = (3 * NANOSECONDS_PER_DAY - 1, 7 * NANOSECONDS_PER_DAY / 2);
-        let boundary =
-            |days: &BankDays, text| days.start_boundary(parse_day(text), Timestamp::new(noon)).get();
+        let boundary = |days: &BankDays, text| {
+            days.last_timestamp_before_day(parse_day(text), Timestamp::new(noon)).get()
+        };
         assert_eq!(boundary(&days, "1970-01-04"), midnight);
         assert_eq!(boundary(&days, "1970-01-03"), noon, "not the current calendar date");
         let (booked, before) = (Timestamp::new(midnight + 1), days.day_of(Timestamp::new(midnight + 1)));

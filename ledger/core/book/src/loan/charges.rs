@@ -27,7 +27,7 @@ impl LoanLifecycle<'_> {
     fn charge_late_fees(&mut self, to: Day) {
         let Some(late) = self.contract.fees.late else { return };
         if self.event_behaviour.bases_late_fees_on_billed_amounts() {
-            self.reprice_on_balance(to);
+            self.recalculate_interest_on_balance(to);
         }
         let rounding = &self.contract.terms.rounding;
         for row in &mut self.rows {
@@ -51,7 +51,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Adds the charges of the rows with these keys to another row, before those rows are removed.
-    pub(super) fn move_charges(&mut self, keys: &[u32], index: usize) {
+    pub(super) fn move_charges_to_row(&mut self, keys: &[u32], index: usize) {
         let (mut due, mut waived) = (Parts::ZERO, Parts::ZERO);
         for row in self.rows.iter_mut().filter(|row| keys.contains(&row.key)) {
             row.drop_planned_fee();
@@ -83,7 +83,7 @@ impl LoanLifecycle<'_> {
             row.due_on = row.due_on.max(due_on);
         } else {
             let from = self.rows.last().map_or(due_on, |row| row.due_on);
-            let row = Row::new(self.next_key(), RowKind::Extra, from, due_on);
+            let row = Row::new(self.allocate_row_key(), RowKind::Extra, from, due_on);
             self.rows.push(row);
         }
         self.sort_rows();

@@ -64,32 +64,32 @@ impl FieldWriter {
         self.u128(value.or_zero().to_amount().get());
     }
 
-    pub(super) fn rate(&mut self, value: Rate) {
+    pub(super) fn write_rate(&mut self, value: Rate) {
         self.rate_basis(value.basis);
         self.percent(value.percent);
     }
 
-    pub(crate) fn period(&mut self, value: Period) {
+    pub(crate) fn write_period(&mut self, value: Period) {
         self.period_unit(value.unit);
         self.u16(value.every);
     }
 
-    fn rounding(&mut self, value: Rounding) {
+    fn write_rounding(&mut self, value: Rounding) {
         self.rounding_mode(value.mode);
         self.u128(value.to.get());
         self.optional(value.instalment_to, |writer, unit| writer.u128(unit.get()));
     }
 
-    fn grace(&mut self, value: Grace) {
+    fn write_grace(&mut self, value: Grace) {
         self.u16(value.principal);
         self.u16(value.interest);
         self.u16(value.interest_free);
     }
 
-    pub(crate) fn terms(&mut self, terms: &SpecifiedTerms) {
-        self.optional(terms.rate, Self::rate);
+    pub(crate) fn write_specified_terms(&mut self, terms: &SpecifiedTerms) {
+        self.optional(terms.rate, Self::write_rate);
         self.optional(terms.periods, Self::u16);
-        self.optional(terms.period, Self::period);
+        self.optional(terms.period, Self::write_period);
         self.optional(terms.first_due_on, Self::day);
         self.optional(terms.due_dates.as_deref(), |writer, days| {
             // Too many due dates are encoded as an empty list, which is also rejected. Every command
@@ -101,18 +101,18 @@ impl FieldWriter {
         self.optional(terms.interest, Self::interest);
         self.optional(terms.accrual, Self::accrual);
         self.optional(terms.day_count, Self::day_count);
-        self.optional(terms.rounding, Self::rounding);
+        self.optional(terms.rounding, Self::write_rounding);
         self.optional(terms.down_payment, Self::percent);
         self.optional(terms.flat_base, Self::flat_base);
-        self.optional(terms.grace, Self::grace);
+        self.optional(terms.grace, Self::write_grace);
         self.optional(terms.later_draws, Self::later_draws);
     }
 
-    pub(super) fn loan_opening(&mut self, opening: &Opening) {
+    pub(super) fn write_loan_opening(&mut self, opening: &Opening) {
         self.u128(opening.product_id);
         self.u128(opening.account_id.get());
         self.amount(opening.amount);
-        self.terms(&opening.terms);
+        self.write_specified_terms(&opening.terms);
         let Facts { decision, model_version, score, region, is_first_time_borrower, collateral } =
             opening.facts;
         self.u128(decision);
@@ -131,49 +131,49 @@ impl FieldReader<'_> {
             .and_then(|minor| Money::from_amount(Amount::new(minor)))
     }
 
-    pub(super) fn rate(&mut self) -> Option<Rate> {
+    pub(super) fn read_rate(&mut self) -> Option<Rate> {
         Some(Rate { basis: self.rate_basis()?, percent: self.percent()? })
     }
 
-    pub(crate) fn period(&mut self) -> Option<Period> {
+    pub(crate) fn read_period(&mut self) -> Option<Period> {
         Some(Period { unit: self.period_unit()?, every: self.u16()? })
     }
 
-    fn rounding(&mut self) -> Option<Rounding> {
+    fn read_rounding(&mut self) -> Option<Rounding> {
         let (mode, to) = (self.rounding_mode()?, fen_terms::Money::new(self.u128()?));
         let instalment_to = self.optional(Self::u128)?.map(fen_terms::Money::new);
         Some(Rounding { mode, to, instalment_to })
     }
 
-    fn grace(&mut self) -> Option<Grace> {
+    fn read_grace(&mut self) -> Option<Grace> {
         Some(Grace { principal: self.u16()?, interest: self.u16()?, interest_free: self.u16()? })
     }
 
-    pub(crate) fn terms(&mut self) -> Option<SpecifiedTerms> {
+    pub(crate) fn read_specified_terms(&mut self) -> Option<SpecifiedTerms> {
         Some(SpecifiedTerms {
-            rate: self.optional(Self::rate)?,
+            rate: self.optional(Self::read_rate)?,
             periods: self.optional(Self::u16)?,
-            period: self.optional(Self::period)?,
+            period: self.optional(Self::read_period)?,
             first_due_on: self.optional(Self::day)?,
             due_dates: self.optional(|reader| reader.list(usize::from(PERIODS_MAX), Self::day))?,
             amortisation: self.optional(Self::amortisation)?,
             interest: self.optional(Self::interest)?,
             accrual: self.optional(Self::accrual)?,
             day_count: self.optional(Self::day_count)?,
-            rounding: self.optional(Self::rounding)?,
+            rounding: self.optional(Self::read_rounding)?,
             down_payment: self.optional(Self::percent)?,
             flat_base: self.optional(Self::flat_base)?,
-            grace: self.optional(Self::grace)?,
+            grace: self.optional(Self::read_grace)?,
             later_draws: self.optional(Self::later_draws)?,
         })
     }
 
-    pub(super) fn opening(&mut self) -> Option<Opening> {
+    pub(super) fn read_loan_opening(&mut self) -> Option<Opening> {
         Some(Opening {
             product_id: self.u128()?,
             account_id: self.account()?,
             amount: self.amount()?,
-            terms: self.terms()?,
+            terms: self.read_specified_terms()?,
             facts: Facts {
                 decision: self.u128()?,
                 model_version: self.u32()?,
@@ -185,24 +185,24 @@ impl FieldReader<'_> {
         })
     }
 
-    pub(crate) fn loan_order(&mut self) -> Option<LoanOrder> {
+    pub(crate) fn read_loan_order(&mut self) -> Option<LoanOrder> {
         let (id, loan_id, effective_on) = (self.u128()?, self.u128()?, self.date()?);
         let number = self.u16()?;
-        Some(LoanOrder { id, loan_id, effective_on, act: self.loan_action(number)? })
+        Some(LoanOrder { id, loan_id, effective_on, act: self.read_loan_action(number)? })
     }
 
     /// Returns a command's id and the id of the event that it reverses, if any. The other fields are parsed
     /// and discarded.
-    pub(crate) fn order_ids(&mut self) -> Option<(u128, Option<u128>)> {
+    pub(crate) fn read_event_and_reversed_id(&mut self) -> Option<(u128, Option<u128>)> {
         let (id, _loan_id, _effective_on) = (self.u128()?, self.u128()?, self.date()?);
         let reversed_id = match self.u16()? {
             // These are the most common operations, and boxing them would double the cost.
             TAG_OPEN_CREDIT_LINE | TAG_DISBURSE => {
-                drop(self.opening()?);
+                drop(self.read_loan_opening()?);
                 None
             }
             number => {
-                let operation = self.loan_action(number)?;
+                let operation = self.read_loan_action(number)?;
                 if let LoanAction::Reverse { event_id } = operation { Some(event_id) } else { None }
             }
         };

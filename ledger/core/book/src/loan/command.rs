@@ -17,7 +17,7 @@ use crate::quantity::{BusinessDate, TransferId};
 /// Maximum number of loan events in one command. A product or a day-end step counts as one.
 pub const ORDERS_MAX: usize = 1_024;
 
-const KIND_PRODUCT: u8 = 1;
+const KIND_PUT_PRODUCT: u8 = 1;
 const KIND_ORDERS: u8 = 2;
 const KIND_DAY_END: u8 = 3;
 
@@ -30,7 +30,7 @@ const _: () =
 const _: () = assert!(super::control::ROLES < 32, "an event has fewer transfers than timestamps");
 
 /// An invariant checked by `Command::decode` and by every caller that appends commands to the log.
-pub(crate) const DECODE_INVARIANT: &str = "the log only accepts loan commands that decode";
+pub(crate) const DECODE_INVARIANT_MESSAGE: &str = "the log only accepts loan commands that decode";
 
 /// A command to the loan subsystem.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -65,15 +65,15 @@ impl LoanCommand {
         let mut writer = FieldWriter::default();
         match self {
             Self::PutProduct(product) => {
-                writer.u8(KIND_PRODUCT);
+                writer.u8(KIND_PUT_PRODUCT);
                 writer.u32(1);
-                writer.loan_product(product);
+                writer.write_loan_product(product);
             }
             Self::Orders(orders) => {
                 writer.u8(KIND_ORDERS);
                 writer.u32(u32::try_from(orders.len()).unwrap_or(u32::MAX));
                 for order in orders {
-                    writer.loan_order(order);
+                    writer.write_loan_order(order);
                 }
             }
             Self::DayEnd { through, loans_max } => {
@@ -89,7 +89,7 @@ impl LoanCommand {
     /// Returns the status that any book would give a product that cannot be encoded in the log, because its
     /// lists are too long or its amounts are out of range. All other commands are validated by the book that
     /// receives them.
-    pub fn rejection(&self) -> Option<ProductStatus> {
+    pub fn unencodable_product_status(&self) -> Option<ProductStatus> {
         let Self::PutProduct(product) = self else { return None };
         let fits = Self::decode(&self.encode()).is_ok_and(|command| command == *self);
         if fits { None } else { product.first_contradiction() }
@@ -110,7 +110,7 @@ impl LoanCommand {
         }
         let mut reader = FieldReader::new(body);
         let command = match (reader.u8()?, reader.u32()?) {
-            (KIND_PRODUCT, 1) => Self::PutProduct(Box::new(reader.product()?)),
+            (KIND_PUT_PRODUCT, 1) => Self::PutProduct(Box::new(reader.read_loan_product()?)),
             (KIND_DAY_END, 1) => {
                 Self::DayEnd { through: BusinessDate::new(reader.i32()?), loans_max: reader.u32()? }
             }
@@ -141,7 +141,7 @@ impl LoanCommand {
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         let timestamps = match kind {
-            KIND_PRODUCT => TIMESTAMPS_PER_PRODUCT,
+            KIND_PUT_PRODUCT => TIMESTAMPS_PER_PRODUCT,
             KIND_DAY_END => TIMESTAMPS_PER_CHUNK,
             _ => usize::try_from(TIMESTAMPS_PER_EVENT).unwrap_or(usize::MAX),
         };
@@ -186,7 +186,7 @@ impl<'a> LoanOrderDecoder<'a> {
     fn event_and_reversed_ids(mut self) -> Option<Vec<TransferId>> {
         let mut ids = Vec::with_capacity(usize::try_from(self.remaining).unwrap_or(0));
         for _ in 0..self.remaining {
-            let (id, reversed_id) = self.reader.order_ids()?;
+            let (id, reversed_id) = self.reader.read_event_and_reversed_id()?;
             ids.push(TransferId::new(id));
             ids.extend(reversed_id.map(TransferId::new));
         }
@@ -200,7 +200,7 @@ impl Iterator for LoanOrderDecoder<'_> {
     /// Also returns `None` if an event is malformed. See [`LoanOrderDecoder::is_at_end`].
     fn next(&mut self) -> Option<LoanOrder> {
         let remaining = self.remaining.checked_sub(1)?;
-        let order = self.reader.loan_order()?;
+        let order = self.reader.read_loan_order()?;
         self.remaining = remaining;
         Some(order)
     }

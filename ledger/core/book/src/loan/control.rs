@@ -122,7 +122,7 @@ pub(crate) fn control_product_bits(account: AccountId) -> Option<u64> {
 /// Returns the product and role of a control account that holds the balance with an external party: a funder,
 /// a subsidy provider, a compensating party or a buyer of loans. Such balances are settled by payments.
 #[inline]
-pub(crate) fn counterparty_control(account: AccountId) -> Option<(u64, Role)> {
+pub(crate) fn counterparty_product_and_role(account: AccountId) -> Option<(u64, Role)> {
     let product = control_product_bits(account)?;
     let role = Role::ALL.get(usize::try_from(account.get() & 0xff).ok()?)?;
     let is_counterparty_role = matches!(
@@ -243,7 +243,7 @@ const ROLE_PAIRS_V5: [(Role, Role); 4] = [
 
 /// Writes the transfers that effect a change, deterministically, so that every replica posts equal changes
 /// identically. Paired roles get their own transfers, preceded by the remainder as matched by
-/// [`legs_by_role`].
+/// [`match_legs_in_role_order`].
 ///
 /// # Panics
 /// Panics if debits and credits differ.
@@ -286,7 +286,7 @@ fn legs_with_role_pairs<const COUNT: usize>(
         let slot = |role: Role| slots[usize::from(role.number())];
         Some(TransferLeg { debit: slot(debited), credit: slot(credited), amount })
     });
-    legs_by_role(slots, &rest, external, legs);
+    match_legs_in_role_order(slots, &rest, external, legs);
     legs.extend(pairs.into_iter().flatten());
 }
 
@@ -295,7 +295,7 @@ fn legs_with_role_pairs<const COUNT: usize>(
 ///
 /// # Panics
 /// Panics if debits and credits differ, which means that the change was miscalculated.
-pub(crate) fn legs_by_role(
+pub(crate) fn match_legs_in_role_order(
     slots: &ControlSlots,
     change: &Position,
     external: Option<(AccountSlot, Money)>,

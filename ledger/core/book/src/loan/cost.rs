@@ -24,7 +24,7 @@ pub(super) fn contractual_cash_flows(loan: &Loan, actual_rows: &[Row]) -> Vec<(D
         }
         Some(_) | None => loan.events.clone(),
     };
-    let lifecycle = paid_on_time(loan, &events);
+    let lifecycle = simulate_on_time_repayment(loan, &events);
     let disbursements = lifecycle.draws.iter().map(|draw| (draw.on, -from_schedule_money(draw.amount)));
     let payments = lifecycle.rows.iter().map(|row| (row.due_on, owed_by_borrower(row, actual_rows)));
     disbursements.chain(payments).collect()
@@ -41,7 +41,7 @@ fn owed_by_borrower(row: &Row, actual_rows: &[Row]) -> Money {
 }
 
 /// Returns the loan's state if every instalment had been paid on its due date.
-fn paid_on_time<'a>(loan: &'a Loan, events: &[Event]) -> LoanLifecycle<'a> {
+fn simulate_on_time_repayment<'a>(loan: &'a Loan, events: &[Event]) -> LoanLifecycle<'a> {
     let mut contractual: Vec<&Event> =
         events.iter().filter(|event| changes_contractual_cash_flows(event, events)).collect();
     contractual.sort_by_key(|event| (event.takes_effect_on(), event.sequence));
@@ -49,7 +49,7 @@ fn paid_on_time<'a>(loan: &'a Loan, events: &[Event]) -> LoanLifecycle<'a> {
     for event in contractual {
         let mut next = lifecycle.clone();
         // Re-amortising a late loan may have nothing to apply to when the loan is paid on time.
-        if pay_until(&mut next, event.takes_effect_on())
+        if pay_amounts_due_through(&mut next, event.takes_effect_on())
             .and_then(|()| next.apply(event, &loan.event_behaviours).ok())
             .is_some()
         {
@@ -61,7 +61,7 @@ fn paid_on_time<'a>(loan: &'a Loan, events: &[Event]) -> LoanLifecycle<'a> {
 
 /// Pays everything that falls due up to a day, each amount on its due date. Returns `None` if that does not
 /// settle it.
-fn pay_until(lifecycle: &mut LoanLifecycle<'_>, until: Day) -> Option<()> {
+fn pay_amounts_due_through(lifecycle: &mut LoanLifecycle<'_>, until: Day) -> Option<()> {
     for _ in 0..=lifecycle.rows.len() {
         let due = lifecycle.rows.iter().filter(|row| !row.is_settled()).map(|row| row.due_on).min();
         let Some(on) = due.filter(|on| *on <= until) else { return Some(()) };

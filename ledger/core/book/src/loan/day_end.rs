@@ -16,12 +16,14 @@ pub const CHUNK_LOANS: usize = 16_384;
 const TIMESTAMPS_PER_UNIT: usize = 128;
 
 /// [`TIMESTAMPS_PER_EVENT`] as a count.
-const EVENT_TIMESTAMPS: usize = 32;
+const EVENT_TIMESTAMP_COUNT: usize = 32;
 
 const _: () = assert!(TIMESTAMPS_PER_EVENT == 32, "the two constants must be equal");
 
-const _: () =
-    assert!(3 * EVENT_TIMESTAMPS + ROLES <= TIMESTAMPS_PER_UNIT, "a loan's timestamps must fit in one unit");
+const _: () = assert!(
+    3 * EVENT_TIMESTAMP_COUNT + ROLES <= TIMESTAMPS_PER_UNIT,
+    "a loan's timestamps must fit in one unit"
+);
 
 /// Number of product accruals, at one timestamp each, that use as much of a chunk as one loan.
 pub(crate) const PRODUCTS_PER_UNIT: usize = 64;

@@ -22,7 +22,7 @@ impl LoanLifecycle<'_> {
         self.reopen_settled_period(on);
         self.is_settled_early = false;
         let is_first = self.draws.is_empty();
-        let starts_schedule = is_first || self.has_ended(on);
+        let starts_schedule = is_first || self.can_begin_new_schedule(on);
         self.cap_past_instalment_amounts(on, starts_schedule);
         if starts_schedule && !is_first {
             self.fix_subsidies_before_grace_changes(on);
@@ -61,7 +61,7 @@ impl LoanLifecycle<'_> {
         self.raise_last_instalment_level();
         self.add_down_payments(&before, &after);
         self.sort_rows();
-        self.assign_spans(self.first_due_after(on))?;
+        self.assign_interest_periods(self.first_due_after(on))?;
         if has_no_period {
             self.start_restored_period(on);
         }
@@ -186,7 +186,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether all instalments were due by this day and the terms define how to generate further
     /// ones.
-    fn has_ended(&self, on: Day) -> bool {
+    fn can_begin_new_schedule(&self, on: Day) -> bool {
         let last_due = self
             .instalment_row_indices()
             .filter_map(|index| self.rows.get(index))
@@ -257,7 +257,7 @@ impl LoanLifecycle<'_> {
         let ordinal = self.schedule_start().instalments.saturating_add(ordinal);
         let index = self.instalment_row_indices().nth(ordinal).unwrap_or(self.rows.len());
         if index == self.rows.len() {
-            let row = Row::new(self.next_key(), RowKind::Instalment, after.from, after.due);
+            let row = Row::new(self.allocate_row_key(), RowKind::Instalment, after.from, after.due);
             self.rows.push(row);
         }
         let Some(row) = self.rows.get_mut(index) else { return };
@@ -285,7 +285,7 @@ impl LoanLifecycle<'_> {
         let is_down_payment = |row: &&Instalment| row.kind == fen_terms::RowKind::DownPayment;
         let known = before.iter().filter(is_down_payment).count();
         for planned in after.iter().filter(is_down_payment).skip(known) {
-            let mut row = Row::new(self.next_key(), RowKind::DownPayment, planned.due, planned.due);
+            let mut row = Row::new(self.allocate_row_key(), RowKind::DownPayment, planned.due, planned.due);
             row.due.principal = from_schedule_money(planned.principal);
             row.level = Level::Principal(row.due.principal);
             self.rows.push(row);

@@ -24,8 +24,8 @@ use crate::quantity::LedgerCode;
 use core::fmt;
 use fen_terms::Day;
 
-const INTEREST_INCOME: &str = "interest income";
-const UNPAID_INCOME: &str = "income during non-accrual";
+const INTEREST_INCOME_LABEL: &str = "interest income";
+const NON_ACCRUAL_INCOME_LABEL: &str = "income during non-accrual";
 
 /// An amount of a loan that differs from its correct value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -94,7 +94,8 @@ impl Loans {
         let mut rejection = None;
         if loan.contract.behaviour < Behaviour::NEWEST {
             let newest = EventBehaviours::uniform(Behaviour::NEWEST);
-            match LoanLifecycle::fold_with_behaviours(&loan.contract, &loan.events, &newest, as_of) {
+            match LoanLifecycle::replay_with_behaviour_versions(&loan.contract, &loan.events, &newest, as_of)
+            {
                 Ok(mut corrected) => {
                     corrected.posting_behaviour = loan.behaviour;
                     let pairs = compared_amounts(&state, product, as_of).into_iter();
@@ -103,8 +104,8 @@ impl Loans {
                         |((name, posted), (_, correct))| LoanAmountDiscrepancy { name, posted, correct };
                     let recalculated: Vec<_> = pairs.map(compare).filter(is_different).collect();
                     // The recalculation gives the exact amount, so the bound would report it twice.
-                    if recalculated.iter().any(|difference| difference.name == INTEREST_INCOME) {
-                        differences.retain(|difference| difference.name != UNPAID_INCOME);
+                    if recalculated.iter().any(|difference| difference.name == INTEREST_INCOME_LABEL) {
+                        differences.retain(|difference| difference.name != NON_ACCRUAL_INCOME_LABEL);
                     }
                     differences.extend(recalculated);
                 }
@@ -160,9 +161,9 @@ fn ledger_differences(
         let correct = unpaid.min(allowed).or_zero();
         differences.push(difference("interest owed after settlement", unpaid, correct));
     }
-    if let Some(income_max) = income_max(state, product, as_of) {
+    if let Some(income_max) = non_accrual_income_max(state, product, as_of) {
         let income = -(posted[Role::InterestIncome] + posted[Role::PenaltyIncome]);
-        differences.push(difference(UNPAID_INCOME, income, income.min(income_max)));
+        differences.push(difference(NON_ACCRUAL_INCOME_LABEL, income, income.min(income_max)));
     }
     differences
 }
@@ -173,7 +174,7 @@ fn sum_outstanding(state: &LoanLifecycle<'_>, is_included: impl Fn(&&Row) -> boo
 
 /// Returns the highest income from interest and penalties that L4 allows, if the loan is in non-accrual or was written
 /// off in non-accrual. A restructured loan accrues income again, so only its recalculation can check it.
-fn income_max(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Option<Money> {
+fn non_accrual_income_max(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Option<Money> {
     let days_at_write_off = state.written_off_on.and_then(|on| {
         let oldest = state.rows.iter().find(|row| row.written_off.total().is_positive())?;
         u32::try_from(oldest.due_on.days_until(on)).ok()
@@ -192,7 +193,7 @@ fn compared_amounts(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) ->
     [
         ("settlement amount", state.payoff(as_of)),
         ("total still to pay", state.outstanding().total()),
-        (INTEREST_INCOME, accruals.accrued_as_of(as_of) - position[Role::InterestIncome]),
+        (INTEREST_INCOME_LABEL, accruals.accrued_as_of(as_of) - position[Role::InterestIncome]),
         ("penalty income", -position[Role::PenaltyIncome]),
         ("suspense", -position[Role::Suspense]),
         ("write-off expense", position[Role::WrittenOff]),

@@ -37,7 +37,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns whether the row with this index accrues interest that a later instalment bills.
-    pub(super) fn is_deferring(&self, index: usize) -> bool {
+    pub(super) fn row_defers_interest(&self, index: usize) -> bool {
         self.event_behaviour.honours_interest_grace() && self.defers_interest(self.instalment_ordinal(index))
     }
 
@@ -108,7 +108,7 @@ impl LoanLifecycle<'_> {
         }
         self.terms.grace.interest = 0;
         self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
-        self.reprice_on_balance(on);
+        self.recalculate_interest_on_balance(on);
     }
 
     /// Fixes the billed subsidies, which after a rate change depend on the periods that deferred to each row.
@@ -142,7 +142,7 @@ impl LoanLifecycle<'_> {
             return;
         }
         let future = self.instalment_row_indices().skip(self.first_due_after(on));
-        let deferring: Vec<usize> = future.take_while(|index| self.is_deferring(*index)).collect();
+        let deferring: Vec<usize> = future.take_while(|index| self.row_defers_interest(*index)).collect();
         for index in deferring {
             let interest = self.whole_period_interest(index);
             if let Some(row) = self.rows.get_mut(index) {
@@ -153,7 +153,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns the index of the instalment that bills the deferred interest, unless it precedes instalment
     /// `first`.
-    pub(super) fn billing_row(&self, first: usize) -> Option<usize> {
+    pub(super) fn deferred_interest_billing_row(&self, first: usize) -> Option<usize> {
         let grace = usize::from(self.grace_of_instalments().interest);
         let ordinal = self.schedule_start().instalments.saturating_add(grace);
         let is_pending = grace > 0 && first <= ordinal && self.event_behaviour.honours_interest_grace();
@@ -162,14 +162,17 @@ impl LoanLifecycle<'_> {
 
     /// Returns the planned interest of the instalment that bills the deferred interest.
     pub(super) fn planned_interest_of_billing_row(&self, first: usize) -> Money {
-        let row = self.billing_row(first).and_then(|index| self.rows.get(index));
+        let row = self.deferred_interest_billing_row(first).and_then(|index| self.rows.get(index));
         row.map_or(Money::ZERO, |row| row.interest_planned)
     }
 
     /// A plan puts deferred interest into the instalment that bills it. If the interest is fixed, this moves an
     /// amount of it to the periods from `first` in which it accrues, in proportion to their days.
     pub(super) fn spread_deferred_interest(&mut self, first: usize, amount: Money) {
-        let Some(billing) = self.billing_row(first).filter(|_| self.is_interest_fixed()) else { return };
+        let Some(billing) = self.deferred_interest_billing_row(first).filter(|_| self.is_interest_fixed())
+        else {
+            return;
+        };
         let days_of = |index: usize| self.rows.get(index).map(|row| (index, row.planned_days()));
         let accruing = self.instalment_row_indices().skip(first).filter(|index| *index <= billing);
         let days: Vec<(usize, u64)> =
@@ -195,7 +198,8 @@ impl LoanLifecycle<'_> {
     /// Completes a new plan for the instalments from `first`, which knows nothing of the interest that earlier
     /// periods deferred. That interest is due on top of a level instalment.
     pub(super) fn plan_deferred_interest(&mut self, first: usize) {
-        let Some((billing, start)) = self.billing_row(first).zip(self.instalment_row_indices().nth(first))
+        let Some((billing, start)) =
+            self.deferred_interest_billing_row(first).zip(self.instalment_row_indices().nth(first))
         else {
             return;
         };

@@ -30,7 +30,7 @@ use super::event_behaviours::EventBehaviours;
 use super::money::{Component, Money, Parts};
 use super::rate_reversal::PlanBeforeRateChange;
 use super::row::{Level, Row, RowKind};
-use super::sale::SalePrice;
+use super::sale::SalePriceAndGain;
 use super::status::LoanStatus;
 use crate::bank_ids::is_bank_id;
 use crate::behaviour::Behaviour;
@@ -211,7 +211,7 @@ pub struct LoanLifecycle<'a> {
     /// The interest and principal that were forgiven.
     pub(super) concessions: ForgivenDebt,
     /// The price and its result, if the loan was sold for a price.
-    pub(super) sale_price: Option<SalePrice>,
+    pub(super) sale_price: Option<SalePriceAndGain>,
     /// The disbursement fees since the loan was last fully repaid.
     pub(super) fee_schedules: Vec<FeeAmortisation>,
     /// Present while the latest events are changes of rate.
@@ -226,11 +226,11 @@ impl<'a> LoanLifecycle<'a> {
     /// Returns the status of the first invalid event. Only the new event of the current command is ever
     /// rejected this way.
     pub fn fold(contract: &'a Contract, events: &[Event], as_of: Day) -> Result<Self, LoanStatus> {
-        Self::fold_with_behaviours(contract, events, &EventBehaviours::default(), as_of)
+        Self::replay_with_behaviour_versions(contract, events, &EventBehaviours::default(), as_of)
     }
 
     /// Like [`Self::fold`], for events that may be of later behaviour versions than the contract.
-    pub(crate) fn fold_with_behaviours(
+    pub(crate) fn replay_with_behaviour_versions(
         contract: &'a Contract,
         events: &[Event],
         behaviours: &EventBehaviours,
@@ -243,7 +243,7 @@ impl<'a> LoanLifecycle<'a> {
             lifecycle.apply(event, behaviours)?;
         }
         lifecycle.accrue_late_charges_to(as_of);
-        lifecycle.reprice_on_balance(as_of);
+        lifecycle.recalculate_interest_on_balance(as_of);
         Ok(lifecycle)
     }
 
@@ -313,7 +313,7 @@ impl<'a> LoanLifecycle<'a> {
         }
         // The days before the event keep the rules under which they were posted.
         self.accrue_late_charges_to(on);
-        self.reprice_on_balance(on);
+        self.recalculate_interest_on_balance(on);
         self.event_behaviour = behaviours.version_of_event(event.sequence).max(self.contract.behaviour);
         // A sale fixes the accrued interest as it is posted at that time.
         self.posting_behaviour = self.posting_behaviour.max(self.event_behaviour);
@@ -334,11 +334,11 @@ impl<'a> LoanLifecycle<'a> {
             EventKind::Repay { amount, in_advance } => {
                 let rest =
                     self.repay(amount, on, in_advance.unwrap_or(self.contract.in_advance), &mut effect);
-                self.add_overpaid(rest, on);
+                self.add_overpayment(rest, on);
             }
             EventKind::Prepay { amount } => {
                 let rest = self.prepay(amount, on, &mut effect)?;
-                self.add_overpaid(rest, on);
+                self.add_overpayment(rest, on);
             }
             EventKind::Charge { kind, amount, due_on } => {
                 self.add_charge(event.id, kind, amount, due_on);
@@ -358,7 +358,7 @@ impl<'a> LoanLifecycle<'a> {
             }
             EventKind::ChangeRate { rate } => self.apply_rate(rate, &mut effect)?,
             EventKind::ChangePeriods { periods } => {
-                self.amend_schedule(&mut effect, |state| state.change_periods(periods, on))?;
+                self.amend_schedule(&mut effect, |state| state.change_period_count(periods, on))?;
             }
             EventKind::Restructure { first_due_on, periods, rate, period } => {
                 let days_past_due = self.days_past_due(on);
@@ -380,7 +380,7 @@ impl<'a> LoanLifecycle<'a> {
         }
         effect.overpaid = self.overpaid - overpaid_before;
         self.effects.push(effect);
-        self.reprice_on_balance(on);
+        self.recalculate_interest_on_balance(on);
         self.assign_subsidy_to_rows();
         Ok(())
     }
@@ -398,8 +398,8 @@ impl<'a> LoanLifecycle<'a> {
         self.add_draw_to_schedule(amount, on)?;
         self.assign_subsidy_to_rows();
         let withheld = self.withhold_from_draw(amount, on);
-        self.schedule_fee(withheld.fees, on);
-        Ok(self.use_overpaid(on) + withheld)
+        self.schedule_fee_amortisation(withheld.fees, on);
+        Ok(self.apply_overpaid_balance(on) + withheld)
     }
 
     /// Applies a new rate. A lower rate for the whole product is no concession to this borrower.
@@ -462,7 +462,7 @@ impl<'a> LoanLifecycle<'a> {
         }
     }
 
-    pub(super) fn next_key(&mut self) -> u32 {
+    pub(super) fn allocate_row_key(&mut self) -> u32 {
         let key = self.next_key;
         self.next_key = key.saturating_add(1);
         key
@@ -472,7 +472,7 @@ impl<'a> LoanLifecycle<'a> {
         self.rows.sort_by_key(|row| (row.due_on, row.kind, row.key));
     }
 
-    pub(super) fn reprice_on_balance(&mut self, as_of: Day) {
+    pub(super) fn recalculate_interest_on_balance(&mut self, as_of: Day) {
         // Nothing is billed on a written-off loan. Before behaviour version 5, billing continued.
         let is_written_off =
             self.written_off_on.is_some() && self.contract.behaviour.stops_billing_after_write_off();
@@ -525,7 +525,7 @@ impl<'a> LoanLifecycle<'a> {
             self.movements.push((on, paid));
         }
         if fee.is_positive() {
-            let mut row = Row::new(self.next_key(), RowKind::DrawFee, on, on);
+            let mut row = Row::new(self.allocate_row_key(), RowKind::DrawFee, on, on);
             row.due.fees = fee;
             row.paid.fees = fee;
             self.rows.push(row);

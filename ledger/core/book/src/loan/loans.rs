@@ -3,8 +3,8 @@
 use super::bank_days::{BankDays, calendar_day};
 use super::compact::{CompactLoanState, CompactTerms};
 use super::control::{
-    ControlSlots, Position, ROLES, Role, control_account, control_product_bits, counterparty_control,
-    product_bits,
+    ControlSlots, Position, ROLES, Role, control_account, control_product_bits,
+    counterparty_product_and_role, product_bits,
 };
 use super::event::{Event, EventId};
 use super::lifecycle::LoanLifecycle;
@@ -14,7 +14,7 @@ use super::position::{next_change, position};
 use super::product::{PRODUCTS_MAX, Product, ProductId};
 use super::product_status::ProductStatus;
 pub use super::record::Loan;
-use super::register::{CreditLine, LoanRecord, LoanRegister, LoanSlot, customer_id_of, to_usize};
+use super::register::{CreditLineState, LoanRecord, LoanRegister, LoanSlot, customer_id_of, to_usize};
 use super::status::LoanStatus;
 use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use crate::accounts::Accounts;
@@ -114,15 +114,17 @@ impl Loans {
     /// except that an external party's settlement account accepts immediately posted transfers.
     #[inline]
     pub(crate) fn is_closed_to_clients(&self, account: AccountId, is_reservation: bool) -> bool {
-        let is_settled =
-            || self.behaviour.settles_counterparties_by_transfer() && counterparty_control(account).is_some();
+        let is_settled = || {
+            self.behaviour.settles_counterparties_by_transfer()
+                && counterparty_product_and_role(account).is_some()
+        };
         self.controls(account) && (is_reservation || !is_settled())
     }
 
     /// Records a payment from (negative) or to an external party, if the account is such a party's settlement
     /// account.
-    pub(crate) fn record_settlement(&mut self, account: AccountId, paid: Money) {
-        let Some((product, role)) = counterparty_control(account) else { return };
+    pub(crate) fn record_counterparty_payment(&mut self, account: AccountId, paid: Money) {
+        let Some((product, role)) = counterparty_product_and_role(account) else { return };
         let entry = self.products.iter_mut().find(|(id, _)| product_bits(**id) == product);
         if let Some((_, entry)) = entry {
             entry.settled[role] += paid;
@@ -209,8 +211,10 @@ impl Loans {
             .map(|run| (run.control_account_position(), run.unbilled_accrual()));
         let is_compact = run.is_some();
         let (posted, unbilled) = run.unwrap_or_default();
-        let line = if is_compact { CreditLine::None } else { self.register.credit_line_of(slot, accounts) };
-        let opened_on = self.register.first_event(slot).map(|event| self.register.events.record(event).on);
+        let line =
+            if is_compact { CreditLineState::None } else { self.register.credit_line_of(slot, accounts) };
+        let opened_on =
+            self.register.first_event_slot(slot).map(|event| self.register.events.record(event).on);
         Loan {
             id: record.id,
             product_id: agreement.product_id,
@@ -219,10 +223,10 @@ impl Loans {
             contract,
             facts: (*self.register.facts.get(to_usize(slot))).into(),
             line: match line {
-                CreditLine::Open(amount) => Some(amount),
-                CreditLine::None | CreditLine::Cancelled => None,
+                CreditLineState::Open(amount) => Some(amount),
+                CreditLineState::None | CreditLineState::Cancelled => None,
             },
-            is_cancelled: line == CreditLine::Cancelled,
+            is_cancelled: line == CreditLineState::Cancelled,
             opened_on: opened_on.and_then(Day::from_number).unwrap_or(Day::MIN),
             events: self.register.events_of(slot, accounts),
             posted,
@@ -287,7 +291,7 @@ impl Loans {
     }
 
     /// Checks whether a product can be registered, and returns the reason if not.
-    pub(crate) fn plan_product(&self, product: &Product, accounts: &Accounts) -> ProductStatus {
+    pub(crate) fn check_product_registration(&self, product: &Product, accounts: &Accounts) -> ProductStatus {
         let entry = self.products.get(&product.id);
         let changes_ledger = entry.is_some_and(|entry| entry.current().ledger != product.ledger);
         match product.first_contradiction() {
@@ -427,7 +431,12 @@ impl Loans {
     /// Returns the subsidy that a loan may claim after its last event, a further draw or a reschedule. This
     /// is what the new plan requires, limited by the remainder of the borrower's cap, and never less than it
     /// could claim before.
-    pub(crate) fn subsidy_room(&self, loan: &Loan, product: &Product, on: Day) -> Result<Money, LoanStatus> {
+    pub(crate) fn claimable_subsidy(
+        &self,
+        loan: &Loan,
+        product: &Product,
+        on: Day,
+    ) -> Result<Money, LoanStatus> {
         let allowance = loan.contract.subsidy_room;
         let Some(cap) = product.subsidy.and_then(|subsidy| subsidy.borrower_max) else {
             return Ok(allowance);
@@ -436,7 +445,8 @@ impl Loans {
         let subsidy_within = |subsidy_room: Money, events: &[Event]| {
             let mut contract = loan.contract.clone();
             contract.subsidy_room = subsidy_room;
-            let state = LoanLifecycle::fold_with_behaviours(&contract, events, &loan.event_behaviours, on)?;
+            let state =
+                LoanLifecycle::replay_with_behaviour_versions(&contract, events, &loan.event_behaviours, on)?;
             Ok::<Money, LoanStatus>(state.rows.iter().map(|row| row.subsidised).sum())
         };
         let subsidy_after = |events: &[Event]| {
@@ -531,7 +541,7 @@ impl Loans {
     }
 
     /// Stores the new compact state of a loan that was not expanded, and updates the same totals.
-    pub(crate) fn store_compact(
+    pub(crate) fn store_compact_state(
         &mut self,
         slot: LoanSlot,
         (compact, wakes_on): (&CompactLoanState, Option<Day>),
@@ -572,7 +582,7 @@ impl Loans {
     }
 
     /// Returns the first date on which any loan changes without an event.
-    pub(crate) fn first_wake(&mut self) -> Option<Day> {
+    pub(crate) fn next_wake_date(&mut self) -> Option<Day> {
         let records = &self.register.records;
         self.register.calendar.first_day(|slot| records.get(to_usize(slot)).wakes_on())
     }

@@ -22,7 +22,7 @@ pub(super) const TAG_OPEN_CREDIT_LINE: u16 = 1;
 pub(super) const TAG_DISBURSE: u16 = 2;
 
 /// The log tag of a sale for a price. Every other action is tagged with its number.
-const SELL_AT_PRICE: u16 = 0x800e;
+const TAG_SELL_AT_PRICE: u16 = 0x800e;
 
 /// Origination data, recorded at approval. It is stored with the loan, but the book reads only the region.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -399,17 +399,17 @@ fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
 }
 
 impl FieldWriter {
-    pub(crate) fn loan_order(&mut self, order: &LoanOrder) {
+    pub(crate) fn write_loan_order(&mut self, order: &LoanOrder) {
         self.u128(order.id);
         self.u128(order.loan_id);
         self.date(order.effective_on);
         self.u16(if matches!(order.act, LoanAction::SellAt { .. }) {
-            SELL_AT_PRICE
+            TAG_SELL_AT_PRICE
         } else {
             order.act.number()
         });
         match &order.act {
-            LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) => self.loan_opening(opening),
+            LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) => self.write_loan_opening(opening),
             LoanAction::Repay { account_id, amount, in_advance } => {
                 self.u128(account_id.get());
                 self.amount(*amount);
@@ -444,7 +444,7 @@ impl FieldWriter {
                 self.optional(change.rate, Self::percent);
                 self.optional(change.periods, Self::u16);
                 self.optional(change.first_due_on, Self::date);
-                self.optional(change.period, Self::period);
+                self.optional(change.period, Self::write_period);
                 self.flag(change.is_reamortisation);
             }
             LoanAction::ChargeOff | LoanAction::WriteOff => {}
@@ -462,10 +462,10 @@ impl FieldWriter {
 }
 
 impl FieldReader<'_> {
-    pub(super) fn loan_action(&mut self, number: u16) -> Option<LoanAction> {
+    pub(super) fn read_loan_action(&mut self, number: u16) -> Option<LoanAction> {
         Some(match number {
-            TAG_OPEN_CREDIT_LINE => LoanAction::OpenLine(Box::new(self.opening()?)),
-            TAG_DISBURSE => LoanAction::Disburse(Box::new(self.opening()?)),
+            TAG_OPEN_CREDIT_LINE => LoanAction::OpenLine(Box::new(self.read_loan_opening()?)),
+            TAG_DISBURSE => LoanAction::Disburse(Box::new(self.read_loan_opening()?)),
             3 => LoanAction::Repay {
                 account_id: self.account()?,
                 amount: self.amount()?,
@@ -487,14 +487,14 @@ impl FieldReader<'_> {
                 rate: self.optional(Self::percent)?,
                 periods: self.optional(Self::u16)?,
                 first_due_on: self.optional(Self::date)?,
-                period: self.optional(Self::period)?,
+                period: self.optional(Self::read_period)?,
                 is_reamortisation: self.flag()?,
             }),
             11 => LoanAction::ChargeOff,
             12 => LoanAction::WriteOff,
             13 => LoanAction::Recover { account_id: self.account()?, amount: self.amount()? },
             14 => LoanAction::Sell { owner: self.u128()? },
-            SELL_AT_PRICE => LoanAction::SellAt { owner: self.u128()?, price: self.amount()? },
+            TAG_SELL_AT_PRICE => LoanAction::SellAt { owner: self.u128()?, price: self.amount()? },
             15 => LoanAction::WaiveDebt { kind: self.debt_kind()?, amount: self.amount()? },
             16 => LoanAction::Settle { account_id: self.account()?, amount: self.amount()? },
             _ => return None,

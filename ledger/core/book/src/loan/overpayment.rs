@@ -6,7 +6,7 @@ use super::row::{Row, RowKind};
 use fen_terms::Day;
 
 impl LoanLifecycle<'_> {
-    pub(super) fn add_overpaid(&mut self, rest: Money, on: Day) {
+    pub(super) fn add_overpayment(&mut self, rest: Money, on: Day) {
         if rest.is_positive() {
             self.overpaid += rest;
             // The current event's effect is pushed later and will have this index.
@@ -15,7 +15,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Uses the overpaid balance to pay newly owed amounts on a day.
-    pub(super) fn use_overpaid(&mut self, on: Day) -> Parts {
+    pub(super) fn apply_overpaid_balance(&mut self, on: Day) -> Parts {
         let mut used = Effect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         if self.overpaid.is_positive() {
             self.overpaid = self.repay(self.overpaid, on, self.contract.in_advance, &mut used);

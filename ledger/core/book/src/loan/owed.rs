@@ -42,7 +42,7 @@ impl LoanBalanceByDay {
     /// Builds the index. It uses actual balances before `as_of` and planned balances from then on, treating
     /// overdue amounts as paid.
     pub(super) fn new(state: &LoanLifecycle<'_>, as_of: Option<Day>) -> Self {
-        let mut changes: Vec<Day> = state.change_dates(as_of).collect();
+        let mut changes: Vec<Day> = state.balance_or_rate_change_dates(as_of).collect();
         changes.sort_unstable();
         changes.dedup();
         let mut order: Vec<usize> = (0..state.rows.len()).collect();
@@ -103,7 +103,7 @@ impl LoanBalanceByDay {
         } else if self.as_of.is_some() {
             self.planned_balance_on(
                 day,
-                self.paid_in_advance.total() - self.paid_in_advance.prefix_sum(self.count_due_by(day)),
+                self.paid_in_advance.total() - self.paid_in_advance.prefix_sum(self.count_rows_due_by(day)),
             )
         } else {
             self.planned_balance_on(day, self.settled_principal_due_after(day))
@@ -123,19 +123,22 @@ impl LoanBalanceByDay {
     }
 
     /// Returns the number of rows that are due on or before a day.
-    fn count_due_by(&self, day: Day) -> usize {
+    fn count_rows_due_by(&self, day: Day) -> usize {
         self.due.partition_point(|due_on| *due_on <= day)
     }
 
     /// Returns the amount drawn, less the principal due by a day, less the principal already repaid on later
     /// rows.
     fn planned_balance_on(&self, day: Day, repaid_of_later_rows: Money) -> Money {
-        sum_as_of(&self.drawn, day) - self.scheduled.prefix_sum(self.count_due_by(day)) - repaid_of_later_rows
+        sum_as_of(&self.drawn, day)
+            - self.scheduled.prefix_sum(self.count_rows_due_by(day))
+            - repaid_of_later_rows
     }
 
     fn settled_principal_due_after(&self, day: Day) -> Money {
         let settlement = self.settled.iter().rfind(|(on, _)| *on <= day);
-        settlement.map_or(Money::ZERO, |(_, sums)| sums.total() - sums.prefix_sum(self.count_due_by(day)))
+        settlement
+            .map_or(Money::ZERO, |(_, sums)| sums.total() - sums.prefix_sum(self.count_rows_due_by(day)))
     }
 }
 

@@ -66,12 +66,12 @@ impl LoanLifecycle<'_> {
                 for age in allocation.ages() {
                     let components: Vec<Component> = allocation.components(age).collect();
                     let pass = AllocationPass { on, age, components: &components, in_advance };
-                    remaining = self.pay_pass(remaining, &pass, effect);
+                    remaining = self.run_allocation_pass(remaining, &pass, effect);
                 }
             }
             Direction::Vertical => {
                 for target in *allocation.order() {
-                    remaining = self.pay_pass(
+                    remaining = self.run_allocation_pass(
                         remaining,
                         &AllocationPass { on, age: target.age, components: &[target.component], in_advance },
                         effect,
@@ -97,7 +97,7 @@ impl LoanLifecycle<'_> {
     ) -> Money {
         let age = Age::InAdvance;
         let components: Vec<Component> = self.contract.allocation.components(age).collect();
-        self.pay_pass(
+        self.run_allocation_pass(
             amount,
             &AllocationPass { on: effect.on, age, components: &components, in_advance },
             effect,
@@ -106,7 +106,12 @@ impl LoanLifecycle<'_> {
 
     /// Pays the components of the rows of one age, row by row, until the money or the rows run out. A row
     /// whose interest has not started to accrue may accept nothing, in which case the next row is tried.
-    fn pay_pass(&mut self, amount: Money, pass: &AllocationPass<'_>, effect: &mut Effect) -> Money {
+    fn run_allocation_pass(
+        &mut self,
+        amount: Money,
+        pass: &AllocationPass<'_>,
+        effect: &mut Effect,
+    ) -> Money {
         let mut remaining = amount;
         let mut exhausted: Vec<u32> = Vec::new();
         while remaining.is_positive() {
@@ -125,7 +130,7 @@ impl LoanLifecycle<'_> {
         let is_spread = pass.age == Age::InAdvance && pass.in_advance == InAdvance::Spread;
         if is_spread && remaining.is_positive() && self.allocates_whole_advance_payment() {
             let pass = AllocationPass { in_advance: InAdvance::LastInstalments, ..*pass };
-            return self.pay_pass(remaining, &pass, effect);
+            return self.run_allocation_pass(remaining, &pass, effect);
         }
         remaining
     }
@@ -332,7 +337,7 @@ impl LoanLifecycle<'_> {
         for age in [Age::PastDue, Age::Due] {
             let components: Vec<Component> = self.contract.allocation.components(age).collect();
             let in_advance = InAdvance::NextInstalments;
-            remaining = self.pay_pass(
+            remaining = self.run_allocation_pass(
                 remaining,
                 &AllocationPass { on, age, components: &components, in_advance },
                 effect,
@@ -353,7 +358,7 @@ impl LoanLifecycle<'_> {
                 amount
             });
         };
-        if self.allocates_whole_advance_payment() && self.principal_in_advance(on).is_zero() {
+        if self.allocates_whole_advance_payment() && self.prepayable_principal(on).is_zero() {
             // No principal is left to prepay, so the schedule does not change.
             return Ok(self.allocate_payment(amount, on, InAdvance::NextInstalments, effect));
         }
@@ -368,12 +373,12 @@ impl LoanLifecycle<'_> {
             SettlementDay::Free | SettlementDay::BearsToNextDueDay => on,
             SettlementDay::BearsInterest => on.plus_days(1).unwrap_or(on),
         };
-        let subsidy = self.subsidy_on_prepaid(interest, current, counts_from);
+        let subsidy = self.subsidy_on_prepaid_interest(interest, current, counts_from);
         let interest = interest - subsidy;
-        let principal = (amount - interest).or_zero().min(self.principal_in_advance(on));
+        let principal = (amount - interest).or_zero().min(self.prepayable_principal(on));
         let paid = Parts { interest: interest.min(amount), principal, ..Parts::ZERO };
         let from = self.rows.get(current).map_or(on, |row| row.from);
-        let mut row = Row::new(self.next_key(), RowKind::Prepayment, from, on);
+        let mut row = Row::new(self.allocate_row_key(), RowKind::Prepayment, from, on);
         row.due = paid;
         row.paid = paid;
         if paid.interest == interest {
@@ -408,7 +413,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the unpaid principal of future instalments that a prepayment can replace.
-    pub(super) fn principal_in_advance(&self, on: Day) -> Money {
+    pub(super) fn prepayable_principal(&self, on: Day) -> Money {
         let future = |row: &&Row| row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance;
         let is_scheduled_only = self.event_behaviour.prepays_only_scheduled_principal();
         let unpaid = |row: &Row| {

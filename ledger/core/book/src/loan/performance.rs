@@ -170,13 +170,13 @@ impl Loans {
 
     /// Returns when a loan's first command was accepted.
     pub(crate) fn first_command_timestamp(&self, slot: LoanSlot) -> Timestamp {
-        let first = self.register.first_event(slot);
+        let first = self.register.first_event_slot(slot);
         first.map_or(Timestamp::ZERO, |event| self.register.events.record(event).timestamp)
     }
 
     /// Returns when a loan's last command was accepted.
     pub(crate) fn last_command_timestamp(&self, slot: LoanSlot) -> Timestamp {
-        let last = self.register.record(slot).last_event();
+        let last = self.register.record(slot).last_event_slot();
         last.map_or(Timestamp::ZERO, |event| self.register.events.record(event).timestamp)
     }
 
@@ -205,8 +205,8 @@ impl Loans {
             drawn: compact.principal,
             principal: compact.owed,
             overdue_since: run.overdue_since(as_of),
-            overdue: as_of.plus_days(-1).map_or(Money::ZERO, |yesterday| run.due_through(yesterday)),
-            next_due: run.next_due(as_of),
+            overdue: as_of.plus_days(-1).map_or(Money::ZERO, |yesterday| run.amount_due_through(yesterday)),
+            next_due: run.next_due_date_and_amount(as_of),
             is_restructured: false,
             collected,
             paid: collected + compact.settled_penalty_interest + compact.current_penalty_paid,

@@ -135,7 +135,7 @@ impl ProductPortfolio {
     fn add_loan(&mut self, entry: &PortfolioLoan) {
         let Some(first_drawn_on) = entry.first_drawn_on else {
             self.approved =
-                self.approved.saturating_add(u64::from(entry.category != PortfolioState::Cancelled));
+                self.approved.saturating_add(u64::from(entry.category != PortfolioLoanCategory::Cancelled));
             return;
         };
         let PortfolioLoan { drawn, principal, classification, provision, .. } = *entry;
@@ -156,9 +156,9 @@ impl ProductPortfolio {
             vintage.written_off += lost;
             self.given_up.count_loan(lost, Money::ZERO);
             self.recovered += entry.recovered;
-        } else if entry.category == PortfolioState::Sold {
+        } else if entry.category == PortfolioLoanCategory::Sold {
             self.sold.count_loan(principal, Money::ZERO);
-        } else if entry.category == PortfolioState::Closed {
+        } else if entry.category == PortfolioLoanCategory::Closed {
             self.closed = self.closed.saturating_add(1);
         } else {
             vintage.principal += principal;
@@ -198,12 +198,12 @@ struct PortfolioLoan {
     lost_principal: Option<Money>,
     /// The amount recovered since then, including the funders' shares.
     recovered: Money,
-    category: PortfolioState,
+    category: PortfolioLoanCategory,
 }
 
 /// The category of a loan that was not written off or charged off.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum PortfolioState {
+enum PortfolioLoanCategory {
     Open,
     Closed,
     Sold,
@@ -230,21 +230,21 @@ impl Loans {
                 provision,
                 lost_principal: None,
                 recovered: Money::ZERO,
-                category: if is_closed { PortfolioState::Closed } else { PortfolioState::Open },
+                category: if is_closed { PortfolioLoanCategory::Closed } else { PortfolioLoanCategory::Open },
             };
         }
         let loan = self.loan_at(slot, accounts);
         let (state, product) = (self.life(&loan), self.product_of(&loan));
         let control_position = position(&state, product, self.today());
         let category = if loan.is_cancelled {
-            PortfolioState::Cancelled
+            PortfolioLoanCategory::Cancelled
         } else if state.sold.is_some() {
-            PortfolioState::Sold
+            PortfolioLoanCategory::Sold
         } else if !state.outstanding().total().is_positive() {
             // An overpayment is owed to the borrower and does not keep the loan open.
-            PortfolioState::Closed
+            PortfolioLoanCategory::Closed
         } else {
-            PortfolioState::Open
+            PortfolioLoanCategory::Open
         };
         PortfolioLoan {
             is_first_time_borrower,
@@ -271,7 +271,7 @@ impl Loans {
         served.filter_map(|slot| {
             let portfolio_entry = self.portfolio_entry(slot, accounts);
             portfolio_entry.first_drawn_on?;
-            let is_defaulted = portfolio_entry.category == PortfolioState::Open
+            let is_defaulted = portfolio_entry.category == PortfolioLoanCategory::Open
                 && portfolio_entry.classification.class.is_non_performing();
             Some(LoanOutcome {
                 decision: Facts::from(*self.register.facts.get(to_usize(slot))).decision,
@@ -346,7 +346,7 @@ impl Loans {
         for slot in self.register.active_slots() {
             let PortfolioLoan { classification, lost_principal, category, .. } =
                 self.portfolio_entry(slot, accounts);
-            let is_open = category == PortfolioState::Open && lost_principal.is_none();
+            let is_open = category == PortfolioLoanCategory::Open && lost_principal.is_none();
             if is_open && (classification.days_past_due > 0 || classification.class != Class::Normal) {
                 found.push((Reverse(classification.days_past_due), self.register.record(slot).id));
             }

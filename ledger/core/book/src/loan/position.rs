@@ -38,7 +38,7 @@ pub fn classify(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Cla
         days_past_due: days,
         class: class.max(floor_class),
         stage: stage.max(floor_stage),
-        is_non_accrual: product.classes.is_non_accrual(state.days_in_default(as_of)),
+        is_non_accrual: product.classes.is_non_accrual(state.days_past_due_for_non_accrual(as_of)),
     }
 }
 
@@ -73,7 +73,7 @@ pub fn watch_ends(state: &LoanLifecycle<'_>, product: &Product) -> Option<Day> {
 pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Position {
     let mut position = match &state.charged_off {
         Some(snapshot) => charged_off_position(state, snapshot),
-        None => on_balance_sheet(state, product, as_of),
+        None => on_balance_sheet_position(state, product, as_of),
     };
     position[Role::Overpaid] = -state.overpaid;
     position[Role::Recovery] -= state.recovered;
@@ -97,9 +97,10 @@ pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Pos
     position
 }
 
-fn on_balance_sheet(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Position {
+fn on_balance_sheet_position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Position {
     let until = state.written_off_on.map_or(as_of, |day| day.min(as_of));
-    let interest: Vec<RecognisedInterest> = state.recognised_rows(&product.classes, until).collect();
+    let interest: Vec<RecognisedInterest> =
+        state.recognised_interest_by_row(&product.classes, until).collect();
     let sum = |part: fn(&RecognisedInterest) -> Money| interest.iter().map(part).sum::<Money>();
     let due: Parts = state.rows.iter().map(|row| row.due).sum();
     let waived: Parts = state.rows.iter().map(|row| row.waived).sum();
@@ -121,7 +122,7 @@ fn on_balance_sheet(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) ->
             - deferred.1;
     let (suspended_interest, suspended_penalties) =
         state.suspended_interest_and_penalties(&product.classes, as_of);
-    let (waived_penalties, lost_penalties) = state.cancelled_penalties(&product.classes);
+    let (waived_penalties, lost_penalties) = state.penalties_cancelled_in_suspense(&product.classes);
     position[Role::InterestIncome] += suspended_interest;
     position[Role::PenaltyIncome] += suspended_penalties + waived_penalties + lost_penalties;
     position[Role::Suspense] = -(suspended_interest + suspended_penalties);

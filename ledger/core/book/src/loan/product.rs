@@ -198,7 +198,7 @@ named! {
 }
 
 /// Compares two percentages exactly.
-pub(super) fn exceeds(a: Percent, b: Percent) -> bool {
+pub(super) fn percent_exceeds(a: Percent, b: Percent) -> bool {
     exceeds_when_scaled((a, 1), (b, 1))
 }
 
@@ -249,8 +249,8 @@ impl Product {
     /// Returns whether a numeric rate is outside the product's band. [`Self::is_outside_band`] also takes the
     /// rate's basis into account.
     pub fn is_rate_outside(&self, rate: Percent) -> bool {
-        self.rate.min.is_some_and(|min| exceeds(min, rate))
-            || self.rate.max.is_some_and(|max| exceeds(rate, max))
+        self.rate.min.is_some_and(|min| percent_exceeds(min, rate))
+            || self.rate.max.is_some_and(|max| percent_exceeds(rate, max))
     }
 
     /// Returns whether a rate is outside the product's band. If one is annual and the other daily, the day

@@ -16,22 +16,22 @@ use crate::quantity::LedgerCode;
 use std::sync::Arc;
 
 /// The bits in the last byte of the first release's fields.
-const COLLECTS_IN_FULL: u8 = 1;
-const HAS_EXTENSIONS: u8 = 2;
+const FLAG_COLLECTS_IN_FULL: u8 = 1;
+const FLAG_HAS_EXTENSIONS: u8 = 2;
 
 /// The presence bits of the extension fields.
 const HAS_RATE_PER: u16 = 1;
 const HAS_WATCH: u16 = 2;
-const HAS_FLOATING: u16 = 4;
+const HAS_FLOATING_RATE: u16 = 4;
 const HAS_REPRICING: u16 = 8;
 const AMORTISES_FEE: u16 = 16;
-const EXTENSION_MASK: u16 = HAS_RATE_PER | HAS_WATCH | HAS_FLOATING | HAS_REPRICING | AMORTISES_FEE;
+const EXTENSION_MASK: u16 = HAS_RATE_PER | HAS_WATCH | HAS_FLOATING_RATE | HAS_REPRICING | AMORTISES_FEE;
 
 impl FieldWriter {
-    pub(crate) fn loan_product(&mut self, product: &Product) {
+    pub(crate) fn write_loan_product(&mut self, product: &Product) {
         self.u128(product.id);
         self.u32(product.ledger.get());
-        self.terms(&product.terms);
+        self.write_specified_terms(&product.terms);
         self.optional(product.amount.min, Self::money);
         self.optional(product.amount.max, Self::money);
         self.optional(product.periods.min, Self::u16);
@@ -67,17 +67,17 @@ impl FieldWriter {
             writer.percent(funder.share);
         });
         self.flag(product.is_stopped);
-        self.product_options(product);
+        self.write_product_options(product);
     }
 
-    fn product_options(&mut self, product: &Product) {
-        self.optional(product.fees.disbursement, Self::fee_rule);
-        self.optional(product.fees.instalment, Self::fee_rule);
+    fn write_product_options(&mut self, product: &Product) {
+        self.optional(product.fees.disbursement, Self::write_fee_rule);
+        self.optional(product.fees.instalment, Self::write_fee_rule);
         self.optional(product.fees.late, |writer, late| {
-            writer.fee_rule(late.rule);
+            writer.write_fee_rule(late.rule);
             writer.u16(late.after_days);
         });
-        self.optional(product.holidays.as_deref(), Self::holidays);
+        self.optional(product.holidays.as_deref(), Self::write_holidays);
         self.optional(product.draws_max, Self::u16);
         self.line_kind(product.line);
         self.optional(product.write_off_days, Self::u16);
@@ -92,21 +92,21 @@ impl FieldWriter {
             writer.percent(compensation.share);
             writer.optional(compensation.loan_max, Self::money);
         });
-        self.product_extensions(product);
+        self.write_product_extensions(product);
     }
 
-    fn product_extensions(&mut self, product: &Product) {
+    fn write_product_extensions(&mut self, product: &Product) {
         let Product { rate_per, watch, pricing, .. } = product;
         let present = if rate_per.is_some() { HAS_RATE_PER } else { 0 };
         let present = present | if watch.is_some() { HAS_WATCH } else { 0 };
-        let present = present | if pricing.floating.is_some() { HAS_FLOATING } else { 0 };
+        let present = present | if pricing.floating.is_some() { HAS_FLOATING_RATE } else { 0 };
         let present = present | if pricing.repricing.is_some() { HAS_REPRICING } else { 0 };
         let present = present | if pricing.amortises_fee { AMORTISES_FEE } else { 0 };
-        let collects_in_full = if product.collects_in_full { COLLECTS_IN_FULL } else { 0 };
+        let collects_in_full = if product.collects_in_full { FLAG_COLLECTS_IN_FULL } else { 0 };
         if present == 0 {
             return self.u8(collects_in_full);
         }
-        self.u8(collects_in_full | HAS_EXTENSIONS);
+        self.u8(collects_in_full | FLAG_HAS_EXTENSIONS);
         self.u16(present);
         if let Some(basis) = rate_per {
             self.rate_basis(*basis);
@@ -122,17 +122,17 @@ impl FieldWriter {
             self.optional(margin, Self::percent);
         }
         if let Some(Repricing { rate, from }) = pricing.repricing {
-            self.rate(rate);
+            self.write_rate(rate);
             self.day(from);
         }
     }
 
-    fn fee_rule(&mut self, rule: FeeRule) {
+    fn write_fee_rule(&mut self, rule: FeeRule) {
         self.money(rule.amount);
         self.percent(rule.percent);
     }
 
-    fn holidays(&mut self, table: &Holidays) {
+    fn write_holidays(&mut self, table: &Holidays) {
         self.roll(table.roll);
         let indices = (0_u8..).zip(WEEKDAYS).filter(|(_, (day, _))| table.weekend.contains(day));
         let indices: Vec<u8> = indices.map(|(index, _)| index).collect();
@@ -143,15 +143,15 @@ impl FieldWriter {
 }
 
 impl FieldReader<'_> {
-    pub(crate) fn product(&mut self) -> Option<Product> {
+    pub(crate) fn read_loan_product(&mut self) -> Option<Product> {
         let mut product = Product {
             id: self.u128()?,
             ledger: LedgerCode::new(self.u32()?),
-            terms: self.terms()?,
+            terms: self.read_specified_terms()?,
             amount: Band { min: self.optional(Self::money)?, max: self.optional(Self::money)? },
             periods: Band { min: self.optional(Self::u16)?, max: self.optional(Self::u16)? },
             rate: Band { min: self.optional(Self::percent)?, max: self.optional(Self::percent)? },
-            allocation: self.allocation()?,
+            allocation: self.read_allocation()?,
             in_advance: self.in_advance()?,
             prepayment: self.prepayment()?,
             interest_on: self.interest_on()?,
@@ -159,7 +159,7 @@ impl FieldReader<'_> {
             down_payment_from: self.down_payment_from()?,
             penalty_multiple: self.optional(Self::percent)?,
             collects: self.flag()?,
-            classes: self.classes()?,
+            classes: self.read_classes()?,
             limits: Limits {
                 borrowers: self.optional(Self::u32)?,
                 exposure: self.optional(Self::money)?,
@@ -171,12 +171,13 @@ impl FieldReader<'_> {
                 .list(FUNDERS_MAX, |reader| Some(Funder { id: reader.u128()?, share: reader.percent()? }))?,
             is_stopped: self.flag()?,
             fees: Fees {
-                disbursement: self.optional(Self::fee)?,
-                instalment: self.optional(Self::fee)?,
-                late: self
-                    .optional(|reader| Some(LateFee { rule: reader.fee()?, after_days: reader.u16()? }))?,
+                disbursement: self.optional(Self::read_fee_rule)?,
+                instalment: self.optional(Self::read_fee_rule)?,
+                late: self.optional(|reader| {
+                    Some(LateFee { rule: reader.read_fee_rule()?, after_days: reader.u16()? })
+                })?,
             },
-            holidays: self.optional(Self::holidays)?.map(Arc::new),
+            holidays: self.optional(Self::read_holidays)?.map(Arc::new),
             draws_max: self.optional(Self::u16)?,
             line: self.line_kind()?,
             write_off_days: self.optional(Self::u16)?,
@@ -200,17 +201,17 @@ impl FieldReader<'_> {
             watch: None,
             pricing: ProductPricingRules::default(),
         };
-        self.product_extensions(&mut product)?;
+        self.read_product_extensions(&mut product)?;
         Some(product)
     }
 
-    fn product_extensions(&mut self, product: &mut Product) -> Option<()> {
+    fn read_product_extensions(&mut self, product: &mut Product) -> Option<()> {
         let flags = self.u8()?;
-        if flags & !(COLLECTS_IN_FULL | HAS_EXTENSIONS) != 0 {
+        if flags & !(FLAG_COLLECTS_IN_FULL | FLAG_HAS_EXTENSIONS) != 0 {
             return None;
         }
-        product.collects_in_full = flags & COLLECTS_IN_FULL != 0;
-        if flags & HAS_EXTENSIONS == 0 {
+        product.collects_in_full = flags & FLAG_COLLECTS_IN_FULL != 0;
+        if flags & FLAG_HAS_EXTENSIONS == 0 {
             return Some(());
         }
         // An empty mask is rejected because it would be a second encoding of a first-release product.
@@ -223,22 +224,22 @@ impl FieldReader<'_> {
             product.watch = Some(Watch { months, class, stage }).filter(|_| (1..=3).contains(&stage));
             product.watch?;
         }
-        if present & HAS_FLOATING != 0 {
+        if present & HAS_FLOATING_RATE != 0 {
             let (reference, from, margin) = (self.percent()?, self.day()?, self.optional(Self::percent)?);
             product.pricing.floating = Some(FloatingRate { reference, from, margin });
         }
         if present & HAS_REPRICING != 0 {
-            product.pricing.repricing = Some(Repricing { rate: self.rate()?, from: self.day()? });
+            product.pricing.repricing = Some(Repricing { rate: self.read_rate()?, from: self.day()? });
         }
         product.pricing.amortises_fee = present & AMORTISES_FEE != 0;
         Some(())
     }
 
-    fn fee(&mut self) -> Option<FeeRule> {
+    fn read_fee_rule(&mut self) -> Option<FeeRule> {
         Some(FeeRule { amount: self.money()?, percent: self.percent()? })
     }
 
-    fn holidays(&mut self) -> Option<Holidays> {
+    fn read_holidays(&mut self) -> Option<Holidays> {
         let roll = self.roll()?;
         let indices = self.list(WEEKDAYS.len(), Self::u8)?;
         let weekend = indices.iter().map(|index| WEEKDAYS.get(usize::from(*index)).map(|(day, _)| *day));
@@ -250,14 +251,14 @@ impl FieldReader<'_> {
         })
     }
 
-    fn allocation(&mut self) -> Option<Allocation> {
+    fn read_allocation(&mut self) -> Option<Allocation> {
         let all: Vec<Target> = Target::all().collect();
         let order =
             (0..TARGETS).map(|_| all.get(usize::from(self.u8()?)).copied()).collect::<Option<Vec<_>>>()?;
         Allocation::new(&order, self.direction()?)
     }
 
-    fn classes(&mut self) -> Option<Classes> {
+    fn read_classes(&mut self) -> Option<Classes> {
         Some(Classes {
             more_days_than: [self.u16()?, self.u16()?, self.u16()?, self.u16()?],
             stage_days: [self.u16()?, self.u16()?],

@@ -3,7 +3,7 @@
 use super::contract::InterestOn;
 use super::holidays::{HOLIDAYS_MAX, WEEKDAYS};
 use super::money::Money;
-use super::product::{FUNDERS_MAX, Product, REGIONS_MAX, exceeds};
+use super::product::{FUNDERS_MAX, Product, REGIONS_MAX, percent_exceeds};
 use fen_terms::{DayCount, Grace, PERIODS_MAX, Percent, Rate, RateBasis, named};
 
 named! {
@@ -77,8 +77,8 @@ impl Product {
         let rules = self.identity_and_timing_rules().into_iter();
         let rules = rules
             .chain(self.band_and_term_rules())
-            .chain(self.classification_rules())
-            .chain(self.funder_rules());
+            .chain(self.classification_checks())
+            .chain(self.funder_checks());
         let mut rules = rules.chain(self.limit_and_fee_rules());
         rules.find(|(is_violated, _)| *is_violated).map(|(_, status)| status)
     }
@@ -122,7 +122,7 @@ impl Product {
             (self.amount.is_empty(), Status::AmountBandIsEmpty),
             (self.periods.is_empty(), Status::PeriodsBandIsEmpty),
             (
-                matches!((self.rate.min, self.rate.max), (Some(min), Some(max)) if exceeds(min, max)),
+                matches!((self.rate.min, self.rate.max), (Some(min), Some(max)) if percent_exceeds(min, max)),
                 Status::RateBandIsEmpty,
             ),
             (terms.rate.is_some_and(is_daily_above_hundred), Status::RateTooLarge),
@@ -154,7 +154,7 @@ impl Product {
         specified.into_iter().flatten().chain(self.fees.rules().map(|rule| rule.amount))
     }
 
-    fn classification_rules(&self) -> [(bool, ProductStatus); 5] {
+    fn classification_checks(&self) -> [(bool, ProductStatus); 5] {
         use ProductStatus as Status;
         let loss_after = self.classes.more_days_than[3];
         let provision = &self.classes.provision;
@@ -167,7 +167,7 @@ impl Product {
         ]
     }
 
-    fn funder_rules(&self) -> [(bool, ProductStatus); 4] {
+    fn funder_checks(&self) -> [(bool, ProductStatus); 4] {
         use ProductStatus as Status;
         [
             (!self.bank_retains_a_share(), Status::FunderSharesMustStayBelowHundred),

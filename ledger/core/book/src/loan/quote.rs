@@ -50,7 +50,12 @@ impl Loans {
     ///
     /// # Errors
     /// Returns a status if the loan does not exist, was not drawn or was written off, or if the date is past.
-    pub fn quote(&self, id: LoanId, on: Option<Day>, accounts: &Accounts) -> Result<PayoffQuote, LoanStatus> {
+    pub fn quote_payoff(
+        &self,
+        id: LoanId,
+        on: Option<Day>,
+        accounts: &Accounts,
+    ) -> Result<PayoffQuote, LoanStatus> {
         let mut loan = self.loan(id, accounts).ok_or(LoanStatus::LoanNotFound)?.into_owned();
         let on = on.unwrap_or(self.today());
         if on < self.today() {
@@ -59,8 +64,9 @@ impl Loans {
         if loan.events.is_empty() {
             return Err(LoanStatus::EventMustNotPrecedeDisbursement);
         }
-        if self.register.slot_of(id).is_some_and(|slot| self.repricing_due(slot, accounts).is_some()) {
-            self.add_repricings(&mut loan, on);
+        if self.register.slot_of(id).is_some_and(|slot| self.next_repricing_date_of(slot, accounts).is_some())
+        {
+            self.add_announced_rate_changes(&mut loan, on);
         }
         let state = loan.replay_events(&loan.events, on)?.with_event_behaviour(self.behaviour);
         if state.written_off_on.is_some() {
@@ -72,10 +78,12 @@ impl Loans {
     }
 
     /// Adds the changes of rate that the day-ends before a date will make.
-    fn add_repricings(&self, loan: &mut Loan, before: Day) {
+    fn add_announced_rate_changes(&self, loan: &mut Loan, before: Day) {
         let (mut closing, mut applied_on) = (self.today(), None);
-        while let Some(due) =
-            self.rate_path(loan).next_due(&loan.events).filter(|due| applied_on < Some(*due))
+        while let Some(due) = self
+            .announced_rates_for(loan)
+            .next_repricing_date(&loan.events)
+            .filter(|due| applied_on < Some(*due))
         {
             closing = closing.max(due);
             if closing >= before {
@@ -98,7 +106,7 @@ impl Loans {
         let (id, kind) = (bank_generated_transfer_id(Timestamp::ZERO).get(), EventKind::ChangeRate { rate });
         loan.push_event(Event { id, effective_on, sequence, kind }, self.behaviour);
         if loan.contract.behaviour.recalculates_subsidy_on_reschedule()
-            && let Ok(room) = self.subsidy_room(&loan, self.product_of(&loan), effective_on)
+            && let Ok(room) = self.claimable_subsidy(&loan, self.product_of(&loan), effective_on)
         {
             loan.contract.subsidy_room = room;
         }
@@ -109,7 +117,7 @@ impl Loans {
     /// Returns a loan's pricing details as of the business date, if the loan exists.
     pub fn pricing(&self, id: LoanId, accounts: &Accounts) -> Option<LoanPricing> {
         let loan = &*self.loan(id, accounts)?;
-        let (product, path, today) = (self.product_of(loan), self.rate_path(loan), self.today());
+        let (product, path, today) = (self.product_of(loan), self.announced_rates_for(loan), self.today());
         let (reference, margin) = (path.reference_rate_on(today), path.margin(&loan.events));
         let mut pricing = LoanPricing { reference, margin, ..LoanPricing::default() };
         let has_price = loan.events.iter().any(|event| matches!(event.kind, EventKind::SellAt { .. }));

@@ -67,6 +67,6 @@ impl Loan {
         events: &[Event],
         as_of: Day,
     ) -> Result<LoanLifecycle<'_>, LoanStatus> {
-        LoanLifecycle::fold_with_behaviours(&self.contract, events, &self.event_behaviours, as_of)
+        LoanLifecycle::replay_with_behaviour_versions(&self.contract, events, &self.event_behaviours, as_of)
     }
 }

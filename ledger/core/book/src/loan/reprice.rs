@@ -55,7 +55,7 @@ impl LoanLifecycle<'_> {
         let keeps_waived = self.event_behaviour.keeps_waived_instalment_fees();
         let keeps_settled = self.event_behaviour.keeps_settlement_final();
         // Overdue or charged-back principal is not part of any future instalment.
-        let is_repaid = self.principal_in_advance(on).is_zero();
+        let is_repaid = self.prepayable_principal(on).is_zero();
         for row in &mut self.rows {
             if keeps_settled && (is_repaid || (row.paid.principal.is_positive() && row.is_settled())) {
                 continue;
@@ -71,7 +71,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Assigns periods, derived from the due dates, to the current schedule's instalments from index `first`.
-    pub(super) fn assign_spans(&mut self, first: usize) -> Result<(), LoanStatus> {
+    pub(super) fn assign_interest_periods(&mut self, first: usize) -> Result<(), LoanStatus> {
         let terms = Terms { disbursed_on: self.schedule_start_date(), ..self.terms.clone() };
         let spans = spans(&terms).map_err(LoanStatus::Terms)?;
         let first_ordinal = self.schedule_start().instalments;
@@ -152,7 +152,8 @@ impl LoanLifecycle<'_> {
             let own_interest = (interest - carried).or_zero();
             let remaining = total - assigned - paid_later;
             let is_prepaid = row.principal_scheduled_paid() > settled && row.credited.is_zero();
-            let covered = is_prepaid.then(|| covered_interest(row, interest, self.event_behaviour));
+            let covered =
+                is_prepaid.then(|| interest_covered_by_payments(row, interest, self.event_behaviour));
             let principal = reprice_row(row, (own_interest, interest), covered, remaining, bills_all);
             carried = if is_withheld { carried } else { (interest - row.due.interest).or_zero() };
             if honours_grace && is_withheld {
@@ -203,7 +204,7 @@ impl LoanLifecycle<'_> {
         }
         let Some(row) = self.rows.get(index) else { return ExactInterest::default() };
         let intervals = owed.constant_intervals(row.from, row.due_on);
-        self.interest_over(
+        self.exact_interest_over_intervals(
             row,
             row.due_on,
             intervals.map(|(from, to)| (from, to, owed.interest_base_on(self, from))),
@@ -216,7 +217,7 @@ impl LoanLifecycle<'_> {
             return ExactInterest::default();
         };
         let intervals = self.constant_balance_intervals(row.from, until, as_of).into_iter();
-        self.interest_over(
+        self.exact_interest_over_intervals(
             row,
             until,
             intervals.map(|(from, to)| (from, to, self.accruing_balance_on(from, as_of))),
@@ -224,7 +225,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns an instalment's exact interest, given the balance owed in each interval.
-    fn interest_over(
+    fn exact_interest_over_intervals(
         &self,
         row: &Row,
         until: Day,
@@ -265,7 +266,8 @@ impl LoanLifecycle<'_> {
         to: Day,
         as_of: Option<Day>,
     ) -> Vec<(Day, Day)> {
-        let mut days: Vec<Day> = self.change_dates(as_of).filter(|day| *day > from && *day < to).collect();
+        let mut days: Vec<Day> =
+            self.balance_or_rate_change_dates(as_of).filter(|day| *day > from && *day < to).collect();
         days.extend([from, to]);
         days.sort_unstable();
         days.dedup();
@@ -273,7 +275,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the days on which the balance or the rate changes, unordered.
-    pub(super) fn change_dates(&self, as_of: Option<Day>) -> impl Iterator<Item = Day> {
+    pub(super) fn balance_or_rate_change_dates(&self, as_of: Option<Day>) -> impl Iterator<Item = Day> {
         (self.movements.iter().map(|(day, _)| *day))
             .chain(self.rates.iter().map(|(day, _)| *day))
             .chain(self.rows.iter().map(|row| row.due_on))
@@ -374,7 +376,7 @@ pub(super) fn prorated_planned_interest(row: &Row, until: Day) -> BigRational {
 
 /// Returns the interest that a row's payments cover. The borrower pays interest net of its subsidy, so that subsidy
 /// would be lost if the row billed only what was paid.
-fn covered_interest(row: &Row, interest: Money, behaviour: Behaviour) -> Money {
+fn interest_covered_by_payments(row: &Row, interest: Money, behaviour: Behaviour) -> Money {
     let paid = row.paid.interest;
     if behaviour.keeps_past_subsidy() && paid.is_positive() {
         (paid + row.subsidised).min(interest).max(paid)

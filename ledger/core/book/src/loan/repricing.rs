@@ -14,7 +14,7 @@
 use super::event::{Event, EventKind};
 use super::loans::Loans;
 use super::pricing::{Points, Repricing};
-use super::product::{Product, exceeds};
+use super::product::{Product, percent_exceeds};
 use super::record::Loan;
 use super::register::{LoanSlot, to_usize};
 use crate::accounts::Accounts;
@@ -73,7 +73,7 @@ impl<'a> AnnouncedLoanRates<'a> {
 
     /// Returns the margin of a floating rate: the rate that was last agreed, less the reference at that time.
     pub(crate) fn margin(&self, events: &[Event]) -> Option<Points> {
-        let agreed = last_rate(events.iter().filter(|event| !is_bank_id(event.id)));
+        let agreed = latest_rate_change(events.iter().filter(|event| !is_bank_id(event.id)));
         let (rate, reference) = match agreed {
             Some((event, rate)) => (rate, self.reference_rate_on(event.effective_on)?),
             None => (self.terms.rate.percent, self.product.pricing.floating?.reference),
@@ -103,13 +103,13 @@ impl<'a> AnnouncedLoanRates<'a> {
             }
             (RateBasis::Annual, RateBasis::Annual) | (RateBasis::Daily, RateBasis::Daily) => Some(limit),
         };
-        let floor = self.product.rate.min.and_then(convert).filter(|floor| exceeds(*floor, percent));
-        floor.or_else(|| self.product.rate.max.and_then(convert).filter(|cap| exceeds(percent, *cap)))
+        let floor = self.product.rate.min.and_then(convert).filter(|floor| percent_exceeds(*floor, percent));
+        floor.or_else(|| self.product.rate.max.and_then(convert).filter(|cap| percent_exceeds(percent, *cap)))
     }
 
     /// Returns the date of the first change that a loan with these events has yet to receive.
-    pub(crate) fn next_due(&self, events: &[Event]) -> Option<Day> {
-        let last = last_rate(events.iter());
+    pub(crate) fn next_repricing_date(&self, events: &[Event]) -> Option<Day> {
+        let last = latest_rate_change(events.iter());
         let current = last.map_or(self.terms.rate.percent, |(_, rate)| rate);
         let (repriced_on, agreed_on) = match last {
             Some((event, _)) if is_bank_id(event.id) => (Some(event.effective_on), None),
@@ -124,14 +124,14 @@ impl<'a> AnnouncedLoanRates<'a> {
     }
 }
 
-fn last_rate<'e>(events: impl Iterator<Item = &'e Event>) -> Option<(&'e Event, Percent)> {
+fn latest_rate_change<'e>(events: impl Iterator<Item = &'e Event>) -> Option<(&'e Event, Percent)> {
     let rates = events.filter_map(|event| Some((event, rate_set_by(event)?)));
     rates.max_by_key(|(event, _)| (event.effective_on, event.sequence))
 }
 
 impl Loans {
     /// Returns the rates that a loan's product has announced since the loan's version.
-    pub(crate) fn rate_path<'a>(&'a self, loan: &'a Loan) -> AnnouncedLoanRates<'a> {
+    pub(crate) fn announced_rates_for<'a>(&'a self, loan: &'a Loan) -> AnnouncedLoanRates<'a> {
         let versions = self.products.get(&loan.product_id).map(|entry| entry.versions.as_slice());
         let later = versions.and_then(|versions| versions.get(to_usize(loan.product_version)..));
         AnnouncedLoanRates::new(self.product_of(loan), later.unwrap_or_default(), &loan.contract.terms)
@@ -144,7 +144,7 @@ impl Loans {
     }
 
     /// Returns the effective date of a loan's next repricing.
-    pub(crate) fn repricing_due(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Day> {
+    pub(crate) fn next_repricing_date_of(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Day> {
         if !self.may_reprice(slot) || !self.register.record(slot).principal_towards_limits().is_positive() {
             return None;
         }
@@ -153,7 +153,7 @@ impl Loans {
             return None;
         }
         let loan = self.loan_at(slot, accounts);
-        self.rate_path(&loan).next_due(&loan.events)
+        self.announced_rates_for(&loan).next_repricing_date(&loan.events)
     }
 
     /// Returns the dates and rates to try for a repricing, in order. If the loan cannot take it on `earliest`,
@@ -164,7 +164,7 @@ impl Loans {
         dates.retain(|date| (earliest..=latest).contains(date));
         dates.sort_unstable();
         dates.dedup();
-        let path = self.rate_path(loan);
+        let path = self.announced_rates_for(loan);
         dates
             .into_iter()
             .filter_map(|date| Some((date, path.prescribed_rate_on(date, &loan.events)?)))
@@ -172,13 +172,13 @@ impl Loans {
     }
 
     /// Returns the day on which the day-end must process a loan: `wakes_on`, or earlier to reprice it.
-    pub(crate) fn wake_for_repricing(
+    pub(crate) fn wake_date_with_repricing(
         &self,
         slot: LoanSlot,
         wakes_on: Option<Day>,
         accounts: &Accounts,
     ) -> Option<Day> {
-        let Some(due) = self.repricing_due(slot, accounts) else { return wakes_on };
+        let Some(due) = self.next_repricing_date_of(slot, accounts) else { return wakes_on };
         let as_of = self.today().max(self.register.record(slot).position_date());
         due.max(as_of).plus_days(1).into_iter().chain(wakes_on).min()
     }
@@ -186,7 +186,7 @@ impl Loans {
     /// Brings a loan's wake date forward to its next repricing. The caller updates the calendar.
     pub(crate) fn advance_wake_date(&mut self, slot: LoanSlot, accounts: &Accounts) {
         let current = self.register.record(slot).wakes_on();
-        let wakes_on = self.wake_for_repricing(slot, current, accounts);
+        let wakes_on = self.wake_date_with_repricing(slot, current, accounts);
         if wakes_on != current {
             self.register.records.get_mut(to_usize(slot)).set_wakes_on(wakes_on);
         }

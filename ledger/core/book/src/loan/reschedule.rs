@@ -205,7 +205,7 @@ impl LoanLifecycle<'_> {
         // Holidays make periods of very different lengths, each charged by its days.
         let follows_holidays = self.contract.holidays.is_some() && self.terms.accrual == Accrual::Daily;
         let irregular: Vec<(u32, u64)> = later
-            .filter(|row| follows_holidays || is_irregular(row))
+            .filter(|row| follows_holidays || has_irregular_period(row))
             .map(|row| (row.key, row.planned_days()))
             .collect();
         self.set_due_dates([kept, moved].concat(), first)?;
@@ -267,7 +267,7 @@ impl LoanLifecycle<'_> {
         let due_dates = due_dates.split_off(self.schedule_start().instalments.min(due_dates.len()));
         self.terms.timing = Timing::Dates { due_dates, period: self.instalment_period() };
         self.sort_rows();
-        self.assign_spans(first)
+        self.assign_interest_periods(first)
     }
 
     /// Changes the rate from a given day. Equal instalments due after that day are solved again.
@@ -311,7 +311,7 @@ impl LoanLifecycle<'_> {
         let (remaining, first_draw) =
             if is_fixed_again { (changed.principal, changed.draws) } else { (Money::ZERO, first_draw) };
         let draws = self.draws.iter().skip(first_draw).filter(|draw| draw.on <= day);
-        remaining + draws.map(|draw| from_schedule_money(self.flat_base(draw.amount))).sum::<Money>()
+        remaining + draws.map(|draw| from_schedule_money(self.flat_interest_base(draw.amount))).sum::<Money>()
     }
 
     /// Recalculates flat interest for the instalments from index `first`, at the new rate for each entire period.
@@ -346,7 +346,7 @@ impl LoanLifecycle<'_> {
         plan: &mut [Instalment],
     ) -> Result<(), LoanStatus> {
         let terms = Terms { disbursed_on: self.schedule_start_date(), ..self.terms.clone() };
-        self.prorate_flat_interest(&terms, from_schedule_money(self.flat_base(drawn)), on, plan)
+        self.prorate_flat_interest(&terms, from_schedule_money(self.flat_interest_base(drawn)), on, plan)
     }
 
     /// Corrects the flat interest that the plan for `terms` charges on an amount from a day. The plan charges every
@@ -382,7 +382,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the base on which flat interest is calculated for a draw.
-    fn flat_base(&self, drawn: fen_terms::Money) -> fen_terms::Money {
+    fn flat_interest_base(&self, drawn: fen_terms::Money) -> fen_terms::Money {
         match self.terms.flat_base {
             FlatBase::Financed => drawn.saturating_sub(self.terms.down_payment_of(drawn).unwrap_or_default()),
             FlatBase::Drawn => drawn,
@@ -392,11 +392,11 @@ impl LoanLifecycle<'_> {
     /// Extends or shortens the loan to `periods` instalments or, for a bullet loan with its single
     /// instalment, to that many periods. Under earlier behaviour versions, further instalments are added
     /// after the bullet instead.
-    pub(super) fn change_periods(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
+    pub(super) fn change_period_count(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
         if self.terms.amortisation == Amortisation::Bullet
             && self.contract.behaviour.changes_bullet_term_from_origination()
         {
-            return self.change_term(periods, on);
+            return self.change_bullet_term(periods, on);
         }
         let first = self.first_open_instalment_on(on);
         let target_count = self.schedule_start().instalments.saturating_add(usize::from(periods));
@@ -426,7 +426,7 @@ impl LoanLifecycle<'_> {
             due_dates.push(self.rolled_due_date_after(due_on, due_dates.last().copied().unwrap_or(anchor)));
         }
         due_dates.truncate(target_count);
-        self.resize_rows(&indices, &due_dates)?;
+        self.resize_instalment_rows(&indices, &due_dates)?;
         let billed = self.fixed_interest_due_on(first, on);
         self.set_due_dates(due_dates, first)?;
         self.solve_instalment_levels(first, self.terms.rate)?;
@@ -453,7 +453,7 @@ impl LoanLifecycle<'_> {
     /// Changes a bullet loan's term, counted from disbursement. The loan falls due and accrues interest as if
     /// that term had been agreed at origination. After a prepayment or rescheduling, interest accrues from
     /// the day of that event.
-    fn change_term(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
+    fn change_bullet_term(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
         let period = self.instalment_period().ok_or(LoanStatus::PeriodMustBeKnown)?;
         let start_date = self.schedule_start_date();
         // The schedule would bill the interest on the settled amount a second time.
@@ -497,7 +497,7 @@ impl LoanLifecycle<'_> {
         let is_prepaid = self.rows.iter().any(|row| row.kind == RowKind::Prepayment);
         if is_original_schedule && !is_prepaid {
             self.sort_rows();
-            self.assign_spans(first)?;
+            self.assign_interest_periods(first)?;
             let interest: Money =
                 self.planned_instalments()?.iter().map(|row| from_schedule_money(row.interest)).sum();
             let last = self.instalment_row_indices().last().and_then(|index| self.rows.get_mut(index));
@@ -508,7 +508,7 @@ impl LoanLifecycle<'_> {
             let due_dates = indices.iter().filter_map(|index| self.rows.get(*index)).map(|row| row.due_on);
             self.terms.timing = Timing::Dates { due_dates: due_dates.collect(), period: Some(period) };
             self.sort_rows();
-            self.assign_spans(first)?;
+            self.assign_interest_periods(first)?;
             self.solve_instalment_levels(first, self.terms.rate)?;
         }
         self.recalculate_instalments(first, self.actual_balance_cutoff());
@@ -531,7 +531,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Removes the instalments beyond the new last one, or adds the missing ones.
-    fn resize_rows(&mut self, indices: &[usize], due_dates: &[Day]) -> Result<(), LoanStatus> {
+    fn resize_instalment_rows(&mut self, indices: &[usize], due_dates: &[Day]) -> Result<(), LoanStatus> {
         let dropped: Vec<u32> = indices
             .iter()
             .skip(due_dates.len())
@@ -545,12 +545,12 @@ impl LoanLifecycle<'_> {
         if let Some(last) = indices.get(due_dates.len().saturating_sub(1))
             && self.event_behaviour.keeps_charges_of_removed_instalments()
         {
-            self.move_charges(&dropped, *last);
+            self.move_charges_to_row(&dropped, *last);
         }
         self.rows.retain(|row| !dropped.contains(&row.key));
         let mut previous = due_dates.get(indices.len().saturating_sub(1)).copied();
         for due_on in due_dates.iter().skip(indices.len()) {
-            let row = Row::new(self.next_key(), RowKind::Instalment, previous.unwrap_or(*due_on), *due_on);
+            let row = Row::new(self.allocate_row_key(), RowKind::Instalment, previous.unwrap_or(*due_on), *due_on);
             self.rows.push(row);
             previous = Some(*due_on);
         }
@@ -591,6 +591,6 @@ impl LoanLifecycle<'_> {
 }
 
 /// Returns whether an instalment's period is longer or shorter than a whole period.
-fn is_irregular(row: &Row) -> bool {
+fn has_irregular_period(row: &Row) -> bool {
     row.span.is_some_and(|span| span.charged.is_none())
 }

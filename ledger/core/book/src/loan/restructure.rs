@@ -87,11 +87,11 @@ impl LoanLifecycle<'_> {
             self.record_period_ending_on(*first_due_on);
         }
         self.end_interest_deferral(on);
-        let mark = self.highest_past_due_mark().max(self.days_in_default(on));
+        let mark = self.highest_past_due_mark().max(self.days_past_due_for_non_accrual(on));
         let accrued_subsidy = self.finalise_subsidies(on);
-        let (arrears, credited) = self.extract_unpaid(on, moved_from.unwrap_or(Day::MIN));
+        let (arrears, credited) = self.take_unpaid_amounts(on, moved_from.unwrap_or(Day::MIN));
         self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
-        self.mark_arrears(mark, on);
+        self.mark_arrears_rows_past_due(mark, on);
         self.fixed_subsidies.extend(accrued_subsidy.map(|subsidy| (self.arrears_key, subsidy)));
         if let Some(from) = moved_from {
             // A moved instalment on which nothing was paid leaves no row on its old date.
@@ -116,7 +116,7 @@ impl LoanLifecycle<'_> {
             interest_free: past(interest_free),
         };
         for due_on in &due_dates {
-            let row = Row::new(self.next_key(), RowKind::Instalment, on, *due_on);
+            let row = Row::new(self.allocate_row_key(), RowKind::Instalment, on, *due_on);
             self.rows.push(row);
         }
         due_dates.splice(0..0, past_due_dates);
@@ -127,7 +127,7 @@ impl LoanLifecycle<'_> {
             self.terms.rate = rate;
         }
         self.sort_rows();
-        self.assign_spans(first)?;
+        self.assign_interest_periods(first)?;
         self.prorate_period(first)?;
         let accrual_start = self.first_accrual_day(on);
         let first_due = self
@@ -140,7 +140,7 @@ impl LoanLifecycle<'_> {
         self.set_accrual_start(first, if Some(accrual_start) < first_due { accrual_start } else { on });
         self.solve_instalment_levels(first, self.terms.rate)?;
         self.set_accrual_start(first, accrual_start);
-        self.add_arrears(first, arrears, credited, on);
+        self.add_arrears_to_new_schedule(first, arrears, credited, on);
         self.recalculate_instalments(first, self.actual_balance_cutoff());
         self.apply_instalment_fees(on);
         Ok(())
@@ -206,7 +206,7 @@ impl LoanLifecycle<'_> {
     /// Removes the unpaid amounts from the rows up to a day, and removes the later instalments; amounts paid
     /// in advance on those remain as a prepayment. Returns the past-due or accrued interest, fees and
     /// penalties, and the principal that had been credited back. Rows due before `from` are unchanged.
-    fn extract_unpaid(&mut self, on: Day, from: Day) -> (Parts, Money) {
+    fn take_unpaid_amounts(&mut self, on: Day, from: Day) -> (Parts, Money) {
         let is_later = |row: &Row| row.kind == RowKind::Instalment && row.due_on > on;
         let interest = self.accrued(on) + self.one_day_overdue_interest(on, from);
         let mut arrears = Parts { interest, ..Parts::ZERO };
@@ -219,7 +219,7 @@ impl LoanLifecycle<'_> {
         let unpaid: Vec<Option<Money>> = (self.charges.iter())
             .map(|charge| self.charge_unpaid(charge.event).filter(|_| !is_kept(charge.row_key)))
             .collect();
-        let key = self.next_key();
+        let key = self.allocate_row_key();
         for row in self.rows.iter_mut().filter(|row| row.due_on >= from) {
             let mut open = row.outstanding();
             if is_later(row) {
@@ -295,7 +295,7 @@ impl LoanLifecycle<'_> {
 
     /// Distributes credited-back principal evenly over the new instalments, and adds the arrears row
     /// alongside the first.
-    fn add_arrears(&mut self, first: usize, arrears: Parts, credited: Money, on: Day) {
+    fn add_arrears_to_new_schedule(&mut self, first: usize, arrears: Parts, credited: Money, on: Day) {
         let indices: Vec<usize> = self.instalment_row_indices().skip(first).collect();
         let mode = self.contract.terms.rounding.mode;
         let count = u128::try_from(indices.len()).unwrap_or(u128::MAX).max(1);

@@ -30,7 +30,7 @@ pub fn is_sale_result_account(account: AccountId) -> bool {
 
 /// A sale for a price.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct SalePrice {
+pub(super) struct SalePriceAndGain {
     pub(super) price: Money,
     /// The price less the carrying amount before provisions. A loss is negative.
     pub(super) gain: Money,

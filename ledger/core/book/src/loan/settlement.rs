@@ -185,7 +185,8 @@ impl LoanLifecycle<'_> {
         let for_period = current.filter(|_| charges_full_period).and_then(|index| {
             let row = self.rows.get(index).filter(|row| on > row.from)?;
             // With interest on the balance, the instalment that bills deferred interest also holds its payments.
-            let is_paid_later = self.contract.interest_on == InterestOn::Balance && self.is_deferring(index);
+            let is_paid_later =
+                self.contract.interest_on == InterestOn::Balance && self.row_defers_interest(index);
             let paid = if is_paid_later { self.interest_paid_from(index) } else { row.paid.interest };
             Some((self.whole_period_interest(index) - paid - row.waived.interest).or_zero())
         });
@@ -195,7 +196,7 @@ impl LoanLifecycle<'_> {
     /// Returns an instalment's interest up to its due date, including what it defers to a later one.
     pub(super) fn whole_period_interest(&self, index: usize) -> Money {
         let Some(row) = self.rows.get(index) else { return Money::ZERO };
-        if !self.is_deferring(index) {
+        if !self.row_defers_interest(index) {
             return row.due.interest;
         }
         let as_of = self.actual_balance_cutoff().map(|day| self.repricing_cutoff(day));

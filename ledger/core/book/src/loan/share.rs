@@ -81,7 +81,7 @@ impl FunderSharedTotals {
             lost: principal_written_off,
             recovered,
         };
-        for interest in state.recognised_rows(classes, as_of.min(written_off_on)) {
+        for interest in state.recognised_interest_by_row(classes, as_of.min(written_off_on)) {
             totals.collected += interest.earned - interest.waived - interest.written_off - interest.unpaid;
             totals.waived += interest.waived;
             totals.written_off += interest.written_off;

@@ -27,7 +27,7 @@ impl LoanLifecycle<'_> {
         if !self.event_behaviour.suspends_income_until_paid() || self.sold.is_some() {
             return;
         }
-        let days = self.days_in_default(on);
+        let days = self.days_past_due_for_non_accrual(on);
         for row in self.rows.iter().filter(|row| days > 0 && !row.is_settled()) {
             if row.due_on <= on {
                 raise_past_due_mark(&mut self.interest_marks, row.key, days);
@@ -51,7 +51,7 @@ impl LoanLifecycle<'_> {
 
     /// Marks the row that received the arrears of a rescheduling, and those of earlier reschedulings, which keep
     /// their unbilled subsidy.
-    pub(super) fn mark_arrears(&mut self, days: u32, on: Day) {
+    pub(super) fn mark_arrears_rows_past_due(&mut self, days: u32, on: Day) {
         if self.event_behaviour.suspends_income_until_paid() && days > 0 {
             for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > on) {
                 raise_past_due_mark(&mut self.interest_marks, row.key, days);
@@ -64,7 +64,7 @@ impl LoanLifecycle<'_> {
     /// Returns whether a payment has lowered the days past due since a row's interest was marked. That interest
     /// may be held although the loan accrues again, so it must not return to the accrual.
     pub(super) fn is_marked_above_arrears(&self, row: &Row, on: Day) -> bool {
-        self.interest_marks.get(&row.key).is_some_and(|days| *days > self.days_in_default(on))
+        self.interest_marks.get(&row.key).is_some_and(|days| *days > self.days_past_due_for_non_accrual(on))
     }
 
     /// Records that penalties of a row were waived.
@@ -95,15 +95,15 @@ impl LoanLifecycle<'_> {
     pub(super) fn depends_on_past_due_marks(&self, classes: &Classes, as_of: Day) -> bool {
         let is_held =
             |row: &Row| !row.is_settled() && self.is_held_in_suspense(&self.penalty_marks, row, classes);
-        !self.suspends_everything(classes, as_of) && self.rows.iter().any(is_held)
+        !self.suspends_all_income(classes, as_of) && self.rows.iter().any(is_held)
     }
 
-    fn suspends_everything(&self, classes: &Classes, as_of: Day) -> bool {
-        classes.is_non_accrual(self.days_in_default(as_of)) && !self.is_debt_owed_by_buyer()
+    fn suspends_all_income(&self, classes: &Classes, as_of: Day) -> bool {
+        classes.is_non_accrual(self.days_past_due_for_non_accrual(as_of)) && !self.is_debt_owed_by_buyer()
     }
 
     /// Returns the interest of each row that is recognised by a day.
-    pub(super) fn recognised_rows(
+    pub(super) fn recognised_interest_by_row(
         &self,
         classes: &Classes,
         until: Day,
@@ -128,10 +128,10 @@ impl LoanLifecycle<'_> {
 
     /// Returns the interest and the penalties that are in suspense on a day.
     pub(super) fn suspended_interest_and_penalties(&self, classes: &Classes, as_of: Day) -> (Money, Money) {
-        let is_all = self.suspends_everything(classes, as_of);
+        let is_all = self.suspends_all_income(classes, as_of);
         let until = self.written_off_on.map_or(as_of, |day| day.min(as_of));
         let (mut interest, mut penalties) = (Money::ZERO, Money::ZERO);
-        for (row, row_interest) in self.rows.iter().zip(self.recognised_rows(classes, until)) {
+        for (row, row_interest) in self.rows.iter().zip(self.recognised_interest_by_row(classes, until)) {
             if is_all || self.is_interest_held_in_suspense(row, classes) {
                 interest += row_interest.unpaid;
             }
@@ -143,7 +143,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the penalties that were waived, and those that were written off, while they were in suspense.
-    pub(super) fn cancelled_penalties(&self, classes: &Classes) -> (Money, Money) {
+    pub(super) fn penalties_cancelled_in_suspense(&self, classes: &Classes) -> (Money, Money) {
         let waived = self.waived_penalties.iter().filter(|(days, _)| classes.is_non_accrual(*days));
         let held = self.rows.iter().filter(|row| self.is_held_in_suspense(&self.penalty_marks, row, classes));
         (waived.map(|(_, amount)| *amount).sum(), held.map(|row| row.written_off.penalties).sum())

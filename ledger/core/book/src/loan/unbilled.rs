@@ -149,7 +149,7 @@ impl ProductUnbilledInterest {
     /// Merges the accruals of other loans.
     pub(crate) fn merge(&mut self, other: &Self) {
         for (rate, line) in &other.lines {
-            self.add_line(*rate, *line);
+            self.add_to_rate_group(*rate, *line);
         }
         self.recognised_early += other.recognised_early;
     }
@@ -181,10 +181,10 @@ impl ProductUnbilledInterest {
         let (Some(signed_sum), Some(ticks)) = (signed_sum, ticks) else {
             panic!("sums of money times ticks are bounded")
         };
-        self.add_line(balance.rate, SameRateAccrualGroup { sum: signed_sum, ticks });
+        self.add_to_rate_group(balance.rate, SameRateAccrualGroup { sum: signed_sum, ticks });
     }
 
-    fn add_line(&mut self, rate: TickRate, other: SameRateAccrualGroup) {
+    fn add_to_rate_group(&mut self, rate: TickRate, other: SameRateAccrualGroup) {
         let line = self.lines.entry(rate).or_default();
         line.sum = line.sum.checked_add(other.sum).expect("sums of money are bounded");
         line.ticks = line.ticks.checked_add(other.ticks).expect("sums of money times ticks are bounded");
@@ -198,10 +198,10 @@ impl ProductUnbilledInterest {
     pub(crate) fn accrued_as_of(&self, day: Day) -> Money {
         let rounded = self.accrued_in_machine_integers(day);
         debug_assert!(
-            rounded.is_none_or(|rounded| rounded == self.accrued_in_fractions(day)),
+            rounded.is_none_or(|rounded| rounded == self.accrued_in_big_rationals(day)),
             "both are exact"
         );
-        rounded.unwrap_or_else(|| self.accrued_in_fractions(day))
+        rounded.unwrap_or_else(|| self.accrued_in_big_rationals(day))
     }
 
     /// Calculates [`Self::accrued_as_of`] over a common denominator, fifty times as fast. Returns `None` on overflow.
@@ -223,8 +223,8 @@ impl ProductUnbilledInterest {
         Some(Money::new(i128::try_from(magnitude.get()).ok()?.checked_mul(numerator.signum())?))
     }
 
-    fn accrued_in_fractions(&self, day: Day) -> Money {
-        let exact = self.exact_as_of(day);
+    fn accrued_in_big_rationals(&self, day: Day) -> Money {
+        let exact = self.exact_accrued_as_of(day);
         let magnitude = if exact < BigRational::zero() { -&exact } else { exact.clone() };
         let rounded = RoundingMode::HalfEven.round(&magnitude, fen_terms::Money::new(1));
         let rounded = super::conversion::from_schedule_money(
@@ -234,7 +234,7 @@ impl ProductUnbilledInterest {
     }
 
     /// Returns the same amount without rounding.
-    pub(crate) fn exact_as_of(&self, day: Day) -> BigRational {
+    pub(crate) fn exact_accrued_as_of(&self, day: Day) -> BigRational {
         let mut exact = -super::rational::money_to_rational(self.recognised_early);
         for (rate, line) in &self.lines {
             let per_tick = BigRational::new(BigInt::from(rate.numerator), BigInt::from(rate.denominator));
@@ -259,8 +259,11 @@ impl LoanLifecycle<'_> {
             return UnbilledAccrual::default();
         }
         let is_shared = !product.funders.is_empty() && self.posting_behaviour.separates_funder_interest();
-        let mut unbilled =
-            if is_settled { self.unbilled_subsidy(as_of) } else { self.gross_unbilled(as_of, is_shared) };
+        let mut unbilled = if is_settled {
+            self.unbilled_subsidy(as_of)
+        } else {
+            self.gross_unbilled_accrual(as_of, is_shared)
+        };
         // A payment that ended fixed interest can have left part of the current period's unpaid.
         let is_underpaid = self.settlements.last().is_some_and(|last| last.interest_unpaid.is_positive());
         if self.is_settled_early && is_underpaid && !classify(self, product, as_of).is_non_accrual {
@@ -294,7 +297,7 @@ impl LoanLifecycle<'_> {
         let mut accruals = ProductUnbilledInterest::default();
         accruals.replace_accrual(
             &UnbilledAccrual::default(),
-            &self.gross_unbilled(day, false).without_later_balances(day, self.event_behaviour),
+            &self.gross_unbilled_accrual(day, false).without_later_balances(day, self.event_behaviour),
         );
         accruals.accrued_as_of(day)
     }
@@ -313,7 +316,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns the balances that accrue in the current periods, for all parties combined. If the accrual `is_shared`
     /// with funders, each balance is rounded to the bank's share, so the fixed interest of ended periods is one amount.
-    fn gross_unbilled(&self, as_of: Day, is_shared: bool) -> UnbilledAccrual {
+    fn gross_unbilled_accrual(&self, as_of: Day, is_shared: bool) -> UnbilledAccrual {
         let mut unbilled = UnbilledAccrual::default();
         let instalments = || self.rows.iter().filter(|row| row.kind == RowKind::Instalment);
         let grace = self.grace_of_instalments();

@@ -146,7 +146,7 @@ impl LoanView {
 
 impl Loans {
     /// Returns the date from which a loan has its current rate, or `None` if its rate never changed.
-    pub fn rate_since(&self, id: LoanId, accounts: &Accounts) -> Option<Day> {
+    pub fn current_rate_start_date(&self, id: LoanId, accounts: &Accounts) -> Option<Day> {
         let loan = &*self.loan(id, accounts)?;
         // Most loans are never rescheduled, and need not be folded.
         let sets_rate =
@@ -160,7 +160,7 @@ impl Loans {
     }
 
     /// Returns the amount that the borrower of a written-off loan still owes, or `None` for any other loan.
-    pub fn recoverable(&self, id: LoanId, accounts: &Accounts) -> Option<Money> {
+    pub fn recoverable_amount(&self, id: LoanId, accounts: &Accounts) -> Option<Money> {
         let loan = &*self.loan(id, accounts)?;
         loan.events.iter().find(|event| event.kind == EventKind::WriteOff)?;
         let state = self.life(loan);
@@ -220,11 +220,11 @@ impl Loans {
             payments_agreed: contractual_cash_flows(loan, &lifecycle.rows),
             given_up: amounts_at_write_off(loan, &lifecycle),
             watched_until: watch_ends(&lifecycle, self.product_of(loan)).filter(|end| as_of < *end),
-            standing: reported_status(&lifecycle, self.product_of(loan), as_of),
+            standing: reported_classification(&lifecycle, self.product_of(loan), as_of),
             owner: lifecycle.sold.map(|sold| sold.owner),
             facts: loan.facts,
             effects: lifecycle.effects.iter().map(|effect| (effect.event, *effect)).collect(),
-            rows: if loan.events.is_empty() { planned_rows(loan) } else { lifecycle.rows },
+            rows: if loan.events.is_empty() { schedule_if_fully_drawn(loan) } else { lifecycle.rows },
         }
     }
 }
@@ -250,7 +250,7 @@ fn amounts_at_write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<Give
 }
 
 /// Returns the loan's delinquency status. A written-off loan is reported as a loss, as of the write-off date.
-fn reported_status(lifecycle: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Classification {
+fn reported_classification(lifecycle: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Classification {
     let Some(on) = lifecycle.written_off_on else { return classify(lifecycle, product, as_of) };
     let was_past_due = |row: &&Row| row.due_on < on && row.written_off.total().is_positive();
     let since = lifecycle.rows.iter().find(was_past_due).map_or(on, |row| row.due_on);
@@ -259,7 +259,7 @@ fn reported_status(lifecycle: &LoanLifecycle<'_>, product: &Product, as_of: Day)
 }
 
 /// Returns the schedule that an approved loan would have if its line were fully drawn on its opening date.
-fn planned_rows(loan: &Loan) -> Vec<Row> {
+fn schedule_if_fully_drawn(loan: &Loan) -> Vec<Row> {
     let Some(amount) = loan.line else { return Vec::new() };
     let kind = EventKind::Disburse { amount };
     let full_draw = Event { id: 0, effective_on: loan.opened_on, sequence: 0, kind };

@@ -196,7 +196,7 @@ impl MicrofinanceAction {
     }
 
     /// Returns whether the action can concern further accounts, which may be on other shards.
-    pub const fn has_parties(&self) -> bool {
+    pub const fn may_involve_other_accounts(&self) -> bool {
         match self {
             Self::AddGuarantee { .. }
             | Self::ReleaseGuarantee { .. }

@@ -67,7 +67,7 @@ impl ExpectedAmortisation {
     /// Restores an amortisation whose discount factor is known.
     pub(crate) fn with_discount_factor(terms: &TakingsTerms, disbursed_on: Day, discount: u64) -> Self {
         let (amount, fee) = (terms.amount.get(), terms.fee.get());
-        let payment = terms.expected_payment(disbursed_on).max(1);
+        let payment = terms.expected_daily_payment(disbursed_on).max(1);
         let payments = u32::try_from(amount.saturating_add(fee).div_ceil(payment)).unwrap_or(u32::MAX);
         Self { amount, fee, payment, payments, discount }
     }

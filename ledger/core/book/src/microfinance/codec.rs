@@ -61,13 +61,13 @@ fn read_terms(reader: &mut FieldReader<'_>) -> Option<TakingsTerms> {
     })
 }
 
-fn write_policy(writer: &mut FieldWriter, policy: &ProvisionCoverPolicy) {
+fn write_cover_policy(writer: &mut FieldWriter, policy: &ProvisionCoverPolicy) {
     for weight in [policy.guarantee, policy.collateral, policy.group] {
         writer.percent(weight);
     }
 }
 
-fn read_policy(reader: &mut FieldReader<'_>) -> Option<ProvisionCoverPolicy> {
+fn read_cover_policy(reader: &mut FieldReader<'_>) -> Option<ProvisionCoverPolicy> {
     Some(ProvisionCoverPolicy {
         guarantee: reader.percent()?,
         collateral: reader.percent()?,
@@ -76,49 +76,51 @@ fn read_policy(reader: &mut FieldReader<'_>) -> Option<ProvisionCoverPolicy> {
 }
 
 impl FieldWriter {
-    fn tagged_ids(&mut self, tag: u8, fields: &[u128]) {
+    fn write_tag_and_ids(&mut self, tag: u8, fields: &[u128]) {
         self.u8(tag);
         for field in fields {
             self.u128(*field);
         }
     }
 
-    pub(crate) fn microfinance_action(&mut self, action: &Action) {
+    pub(crate) fn write_microfinance_action(&mut self, action: &Action) {
         match action {
             Action::Disburse { loan_id, product_id, terms } => {
-                self.tagged_ids(1, &[*loan_id, *product_id]);
+                self.write_tag_and_ids(1, &[*loan_id, *product_id]);
                 write_terms(self, terms);
             }
-            Action::Repay { id, loan_id, amount } => self.tagged_ids(2, &[*id, *loan_id, amount.get()]),
-            Action::WriteOff { loan_id } => self.tagged_ids(3, &[*loan_id]),
+            Action::Repay { id, loan_id, amount } => {
+                self.write_tag_and_ids(2, &[*id, *loan_id, amount.get()]);
+            }
+            Action::WriteOff { loan_id } => self.write_tag_and_ids(3, &[*loan_id]),
             Action::AddGuarantee { loan_id, guarantor, amount } => {
-                self.tagged_ids(4, &[*loan_id, guarantor.get(), amount.get()]);
+                self.write_tag_and_ids(4, &[*loan_id, guarantor.get(), amount.get()]);
             }
             Action::ReleaseGuarantee { loan_id, guarantor } => {
-                self.tagged_ids(5, &[*loan_id, guarantor.get()]);
+                self.write_tag_and_ids(5, &[*loan_id, guarantor.get()]);
             }
             Action::CallGuarantee { id, loan_id, guarantor } => {
-                self.tagged_ids(6, &[*id, *loan_id, guarantor.get()]);
+                self.write_tag_and_ids(6, &[*id, *loan_id, guarantor.get()]);
             }
             Action::PutCollateral { collateral_id, kind, value } => {
-                self.tagged_ids(7, &[*collateral_id, value.get()]);
+                self.write_tag_and_ids(7, &[*collateral_id, value.get()]);
                 self.u8(kind.number());
             }
             Action::PledgeCollateral { loan_id, owner, collateral_id, amount } => {
-                self.tagged_ids(8, &[*loan_id, owner.get(), *collateral_id, amount.get()]);
+                self.write_tag_and_ids(8, &[*loan_id, owner.get(), *collateral_id, amount.get()]);
             }
             Action::ReleaseCollateral { loan_id, owner, collateral_id } => {
-                self.tagged_ids(9, &[*loan_id, owner.get(), *collateral_id]);
+                self.write_tag_and_ids(9, &[*loan_id, owner.get(), *collateral_id]);
             }
             Action::SetGroup { members } => {
                 self.u8(10);
                 self.list(members, |writer, member| writer.u128(member.get()));
             }
-            Action::SecureByGroup { loan_id } => self.tagged_ids(11, &[*loan_id]),
-            Action::CallGroup { id, loan_id } => self.tagged_ids(12, &[*id, *loan_id]),
+            Action::SecureByGroup { loan_id } => self.write_tag_and_ids(11, &[*loan_id]),
+            Action::CallGroup { id, loan_id } => self.write_tag_and_ids(12, &[*id, *loan_id]),
             Action::SetCoverPolicy { product_id, policy } => {
-                self.tagged_ids(13, &[*product_id]);
-                write_policy(self, policy);
+                self.write_tag_and_ids(13, &[*product_id]);
+                write_cover_policy(self, policy);
             }
             Action::Message(message) => {
                 self.u8(14);
@@ -129,7 +131,7 @@ impl FieldWriter {
 }
 
 impl FieldReader<'_> {
-    pub(crate) fn microfinance(&mut self) -> Option<Action> {
+    pub(crate) fn read_microfinance_action(&mut self) -> Option<Action> {
         Some(match self.u8()? {
             1 => {
                 Action::Disburse { loan_id: self.u128()?, product_id: self.u128()?, terms: read_terms(self)? }
@@ -166,14 +168,14 @@ impl FieldReader<'_> {
             },
             11 => Action::SecureByGroup { loan_id: self.u128()? },
             12 => Action::CallGroup { id: self.u128()?, loan_id: self.u128()? },
-            13 => Action::SetCoverPolicy { product_id: self.u128()?, policy: read_policy(self)? },
+            13 => Action::SetCoverPolicy { product_id: self.u128()?, policy: read_cover_policy(self)? },
             14 => Action::Message(Box::new(SecurityMessage::read(self)?)),
             _ => return None,
         })
     }
 }
 
-fn write_loan(writer: &mut FieldWriter, loan: &TakingsLoan) {
+fn write_takings_loan(writer: &mut FieldWriter, loan: &TakingsLoan) {
     write_terms(writer, &loan.terms);
     writer.day(loan.disbursed_on);
     writer.u128(loan.id);
@@ -189,7 +191,7 @@ fn write_loan(writer: &mut FieldWriter, loan: &TakingsLoan) {
     writer.optional(loan.wakes_on, FieldWriter::day);
 }
 
-fn read_loan(reader: &mut FieldReader<'_>) -> Option<TakingsLoan> {
+fn read_takings_loan(reader: &mut FieldReader<'_>) -> Option<TakingsLoan> {
     let terms = read_terms(reader).filter(|terms| terms.first_contradiction().is_none())?;
     let disbursed_on = reader.day()?;
     Some(TakingsLoan {
@@ -263,8 +265,8 @@ impl MicrofinanceRegister {
         let mut writer = FieldWriter::default();
         if *self != Self::default() {
             writer.u8(STATE_VERSION);
-            self.write_takings(&mut writer);
-            self.write_securities(&mut writer);
+            self.write_takings_state(&mut writer);
+            self.write_security_state(&mut writer);
         }
         writer.bytes
     }
@@ -279,19 +281,19 @@ impl MicrofinanceRegister {
         let (mut state, mut reader) = (Self::default(), FieldReader::new(bytes));
         let is_valid = reader.is_at_end()
             || reader.u8() == Some(STATE_VERSION)
-                && state.read_takings(&mut reader).is_some()
-                && state.read_securities(&mut reader).is_some()
+                && state.read_takings_state(&mut reader).is_some()
+                && state.read_security_state(&mut reader).is_some()
                 && reader.has_only_zeros();
         is_valid.then_some(state).ok_or(RestoreError::Microfinance)
     }
 
-    fn write_takings(&self, writer: &mut FieldWriter) {
+    fn write_takings_state(&self, writer: &mut FieldWriter) {
         write_count(writer, self.accounts.values().count());
         for (slot, account) in self.accounts.iter_with_slots() {
             writer.u32(slot);
             write_count(writer, account.loans.len());
             for loan in &account.loans {
-                write_loan(writer, loan);
+                write_takings_loan(writer, loan);
             }
             write_count(writer, account.intervals.len());
             for interval in &account.intervals {
@@ -311,11 +313,11 @@ impl MicrofinanceRegister {
         }
     }
 
-    fn read_takings(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
+    fn read_takings_state(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
         for _ in 0..reader.u32()? {
             let slot = AccountSlot::new(reader.u32()?);
             for _ in 0..reader.u32()? {
-                self.add_loan(slot, read_loan(reader)?);
+                self.add_loan(slot, read_takings_loan(reader)?);
             }
             let account = self.accounts.get_mut(slot)?;
             let loans = account.loans.len();
@@ -343,7 +345,7 @@ impl MicrofinanceRegister {
         Some(())
     }
 
-    fn write_securities(&self, writer: &mut FieldWriter) {
+    fn write_security_state(&self, writer: &mut FieldWriter) {
         writer.map(&self.collateral, |writer, ((owner, id), item)| {
             writer.u128(owner.get());
             writer.u128(*id);
@@ -362,10 +364,10 @@ impl MicrofinanceRegister {
         });
         writer.map(&self.policies, |writer, (id, policy)| {
             writer.u128(*id);
-            write_policy(writer, policy);
+            write_cover_policy(writer, policy);
         });
         writer.map(&self.payments, |writer, (_, (action, is_applied))| {
-            writer.microfinance_action(action);
+            writer.write_microfinance_action(action);
             writer.flag(*is_applied);
         });
         write_count(writer, self.stale.len());
@@ -381,7 +383,7 @@ impl MicrofinanceRegister {
         self.remote.write(writer);
     }
 
-    fn read_securities(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
+    fn read_security_state(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
         self.collateral = reader.map(|reader| {
             let key = (reader.account()?, reader.u128()?);
             let kind = CollateralKind::from_number(reader.u8()?)?;
@@ -395,9 +397,9 @@ impl MicrofinanceRegister {
             Some((leader, JointLiabilityGroup { members, loans: BTreeSet::new() }))
         })?;
         self.secured = reader.map(|reader| Some((reader.u128()?, read_security(reader)?)))?;
-        self.policies = reader.map(|reader| Some((reader.u128()?, read_policy(reader)?)))?;
+        self.policies = reader.map(|reader| Some((reader.u128()?, read_cover_policy(reader)?)))?;
         self.payments = reader.map(|reader| {
-            let action = reader.microfinance()?;
+            let action = reader.read_microfinance_action()?;
             Some(((action.loan_id()?, action.payment_id()?), (action, reader.flag()?)))
         })?;
         self.stale =

@@ -68,7 +68,7 @@ impl TakingsLoan {
     }
 
     /// Returns the cost if the takings are as expected.
-    pub(crate) fn expected_cost(&self) -> Option<AnnualCost> {
+    pub(crate) fn expected_annual_cost(&self) -> Option<AnnualCost> {
         let mut flows = CashFlows::from_disbursement(self);
         let pace = Money::from_minor(self.amortisation.payment);
         flows.add_projected_payments(self.terms.total_repayable(), pace, (0, self.term_days()));
@@ -77,7 +77,7 @@ impl TakingsLoan {
 
     /// Returns the cost of the repayments so far, continued at their daily average. There is none before the
     /// first repayment, on the day of disbursement, or after a write-off.
-    pub(crate) fn actual_cost(&self, today: Day) -> Option<AnnualCost> {
+    pub(crate) fn annual_cost_at_actual_pace(&self, today: Day) -> Option<AnnualCost> {
         let elapsed = self.disbursed_on.days_until(today);
         let pace = Money::new(self.repaid.get().checked_div(i128::from(elapsed))?);
         if self.repaid.is_zero() || self.repaid_at_write_off.is_some() {

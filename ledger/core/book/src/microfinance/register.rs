@@ -74,7 +74,7 @@ impl MicrofinanceRegister {
     /// Returns whether any account has or had a takings loan. Transfers then need more timestamps; see
     /// [`Book::timestamp_count`](crate::Book::timestamp_count).
     #[inline]
-    pub fn has_takings(&self) -> bool {
+    pub fn has_takings_loans(&self) -> bool {
         !self.flagged.is_empty()
     }
 
@@ -95,7 +95,7 @@ impl MicrofinanceRegister {
     }
 
     /// Returns whether the borrower owes anything on a takings loan of this account.
-    pub(crate) fn is_owed_by(&self, slot: AccountSlot) -> bool {
+    pub(crate) fn has_outstanding_takings_loan(&self, slot: AccountSlot) -> bool {
         self.find_takings_account(slot).is_some_and(|account| account.active_loan_index().is_some())
     }
 
@@ -127,7 +127,7 @@ impl MicrofinanceRegister {
     }
 
     /// Returns the first day at whose start day-end has work here.
-    pub(crate) fn first_wake(&self) -> Option<Day> {
+    pub(crate) fn first_day_end_work_date(&self) -> Option<Day> {
         let loans = self.calendar.first().map(|(day, _)| *day);
         loans.into_iter().chain(self.stale.first().map(|(day, _)| *day)).min()
     }
@@ -150,7 +150,7 @@ impl MicrofinanceRegister {
         reduction
     }
 
-    pub(crate) fn reduce_relief(&mut self, id: LoanId, reduction: Money) {
+    pub(crate) fn reduce_provision_relief(&mut self, id: LoanId, reduction: Money) {
         if let Some(security) = self.secured.get_mut(&id) {
             security.relief -= reduction;
         }

@@ -112,7 +112,7 @@ pub(crate) struct PartyCommitment {
 
 /// The content of a message. The inquiries and [`Self::Outbox`] are only sent as queries.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum SecurityPayload {
+pub(crate) enum SecurityMessagePayload {
     /// Lists the undelivered messages of a loan and of the recipient's account.
     Outbox(LoanId),
     /// Checks whether the recipient can guarantee or pledge an amount.
@@ -140,18 +140,18 @@ pub(crate) enum SecurityPayload {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SecurityMessage {
     pub(crate) from: AccountId,
-    pub(crate) payload: SecurityPayload,
+    pub(crate) payload: SecurityMessagePayload,
 }
 
 impl SecurityMessage {
     /// Returns the query for the undelivered messages of the recipient's account and of one of its loans.
     pub const fn outbox_query(loan_id: LoanId) -> Self {
-        Self { from: AccountId::ZERO, payload: SecurityPayload::Outbox(loan_id) }
+        Self { from: AccountId::ZERO, payload: SecurityMessagePayload::Outbox(loan_id) }
     }
 
     /// Returns the reason, if the message rejects an inquiry.
     pub const fn rejection(&self) -> Option<MicrofinanceStatus> {
-        if let SecurityPayload::Rejected(status) = &self.payload { Some(*status) } else { None }
+        if let SecurityMessagePayload::Rejected(status) = &self.payload { Some(*status) } else { None }
     }
 }
 

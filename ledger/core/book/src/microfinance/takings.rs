@@ -113,7 +113,7 @@ impl TakingsLoan {
         self.repaid_at_write_off.map_or(Money::ZERO, |before| self.repaid - before)
     }
 
-    pub(crate) fn position(&self) -> Position {
+    pub(crate) fn ledger_position(&self) -> Position {
         let mut position = Position::default();
         let role = if self.repaid_at_write_off.is_some() { Role::WrittenOff } else { Role::Principal };
         position[role] = self.principal_before_write_off();
@@ -179,7 +179,7 @@ impl TakingsLoan {
 
     /// Returns the next due date from a day on and the amount that must still be repaid by then, without
     /// arrears.
-    pub(crate) fn next_due(&self, day: Day) -> Option<(Day, Money)> {
+    pub(crate) fn next_due_date_and_amount(&self, day: Day) -> Option<(Day, Money)> {
         let not_overdue = self.amount_owed() - self.arrears(day).0;
         if !not_overdue.is_positive() || self.repaid_at_write_off.is_some() {
             return None;
@@ -204,7 +204,7 @@ impl TakingsLoan {
     }
 
     /// Reverses a repayment that was made on a day. What that day's period lacks comes from the latest ones.
-    pub(crate) fn refund(&mut self, amount: Money, paid_on: Day) {
+    pub(crate) fn reverse_repayment(&mut self, amount: Money, paid_on: Day) {
         assert!(amount <= self.repaid, "a refund never exceeds the amount repaid");
         let (first, days) = (self.period_index_of(paid_on), self.disbursed_on.days_until(paid_on));
         let mut rest = amount;
@@ -227,8 +227,11 @@ impl TakingsLoan {
         self.provision =
             percent_of(self.carrying_principal(), classes.provision_of(classes.class(days_past_due)));
         let retries_collection = overdue.is_positive() && self.repaid_at_write_off.is_none();
-        let last_unchanged =
-            if retries_collection { Some(self.as_of) } else { self.next_due(self.as_of).map(|(on, _)| on) };
+        let last_unchanged = if retries_collection {
+            Some(self.as_of)
+        } else {
+            self.next_due_date_and_amount(self.as_of).map(|(on, _)| on)
+        };
         self.wakes_on = last_unchanged.and_then(|last| last.plus_days(1));
     }
 }

@@ -77,7 +77,7 @@ impl TakingsAccount {
     }
 
     /// Updates the intervals after a change at a timestamp, by which `repaid` was repaid.
-    pub(crate) fn update_intervals(&mut self, at: Timestamp, repaid: Money) {
+    pub(crate) fn update_repayment_intervals(&mut self, at: Timestamp, repaid: Money) {
         let active = self.active_loan_index();
         let open = self.intervals.last_mut().filter(|interval| interval.end.is_none());
         if open.as_ref().map(|interval| interval.loan) == active {
@@ -90,7 +90,7 @@ impl TakingsAccount {
     }
 
     /// Returns the refund for a credit that was posted on a day.
-    pub(crate) fn refund_for(&self, sale: &Transfer, paid_on: Day) -> Option<SaleReversalRefund> {
+    pub(crate) fn refund_for_sale(&self, sale: &Transfer, paid_on: Day) -> Option<SaleReversalRefund> {
         let interval = self.intervals.iter().rfind(|interval| interval.after < sale.timestamp)?;
         let loan = self.loans.get(interval.loan)?;
         let amount = match interval.end {
@@ -106,7 +106,7 @@ impl TakingsAccount {
     }
 
     /// Returns the refund for the reversal of a sale that was reserved on another shard and posted later.
-    pub(crate) fn refund_for_unidentified(&self, reversal: &Transfer) -> Option<SaleReversalRefund> {
+    pub(crate) fn refund_for_unidentified_sale(&self, reversal: &Transfer) -> Option<SaleReversalRefund> {
         let index = self.loans.iter().rposition(|loan| loan.repaid_unidentified.is_positive())?;
         let loan = self.loans.get(index)?;
         let share = share_of_sale(reversal.amount, loan.terms.share_millionths());

@@ -50,19 +50,22 @@ impl TakingsTerms {
     /// Returns the terms with a minimum of the total owed divided by `divisor`, rounded half up.
     #[must_use]
     pub fn with_minimum_divisor(self, divisor: u16) -> Self {
-        Self { minimum: Amount::new(divide_rounded(self.total_minor(), u128::from(divisor))), ..self }
+        Self {
+            minimum: Amount::new(divide_rounded(self.total_repayable_minor_units(), u128::from(divisor))),
+            ..self
+        }
     }
 
     /// Returns the first rule that the terms violate, regardless of the ledger's state.
     pub fn first_contradiction(&self) -> Option<Status> {
         let takings = self.yearly_takings.get();
-        let is_too_slow =
-            self.expected_daily_share().saturating_mul(EXPECTED_DAILY_PAYMENTS_MAX) < self.total_minor();
+        let is_too_slow = self.expected_daily_share().saturating_mul(EXPECTED_DAILY_PAYMENTS_MAX)
+            < self.total_repayable_minor_units();
         let rules = [
             (self.amount.is_zero() || self.amount.get() > MONEY_MAX, Status::AmountOutOfRange),
             (self.fee > self.amount, Status::FeeExceedsAmount),
             (!(1..=MILLION).contains(&self.share_millionths()), Status::ShareOutOfRange),
-            (self.minimum.get() > self.total_minor(), Status::MinimumExceedsTotal),
+            (self.minimum.get() > self.total_repayable_minor_units(), Status::MinimumExceedsTotal),
             (!(7..=366).contains(&self.period_days), Status::PeriodDaysOutOfRange),
             (![360, 365].contains(&self.year_days), Status::YearDaysOutOfRange),
             (takings > MONEY_MAX || takings > 0 && is_too_slow, Status::YearlyTakingsOutOfRange),
@@ -76,13 +79,13 @@ impl TakingsTerms {
         (1..=TERM_DAYS_MAX).contains(&day.days_until(self.final_on))
     }
 
-    fn total_minor(&self) -> u128 {
+    fn total_repayable_minor_units(&self) -> u128 {
         self.amount.get().saturating_add(self.fee.get())
     }
 
     /// Returns the amount plus the fee. The terms must be valid.
     pub(crate) fn total_repayable(&self) -> Money {
-        Money::from_minor(self.total_minor())
+        Money::from_minor(self.total_repayable_minor_units())
     }
 
     /// Returns the share in millionths, or zero if it is more precise than that.
@@ -99,12 +102,12 @@ impl TakingsTerms {
     }
 
     /// Returns the expected daily payment of a loan that is disbursed on a day. The terms must be valid.
-    pub(crate) fn expected_payment(&self, disbursed_on: Day) -> u128 {
+    pub(crate) fn expected_daily_payment(&self, disbursed_on: Day) -> u128 {
         if self.yearly_takings.is_zero() {
             let days = disbursed_on.days_until(self.final_on).unsigned_abs().max(1);
-            return self.total_minor().div_ceil(u128::from(days));
+            return self.total_repayable_minor_units().div_ceil(u128::from(days));
         }
-        self.expected_daily_share().min(self.total_minor())
+        self.expected_daily_share().min(self.total_repayable_minor_units())
     }
 }
 

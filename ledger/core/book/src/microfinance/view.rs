@@ -12,7 +12,7 @@ use fen_terms::{AnnualCost, Day};
 /// The balances and the classification of a takings loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-pub struct TakingsSummary {
+pub struct TakingsLoanSummary {
     /// The loan's id.
     pub id: LoanId,
     /// The borrower's account.
@@ -54,9 +54,9 @@ pub struct TakingsSummary {
 /// A takings loan with its terms and its cost.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-pub struct TakingsView {
+pub struct TakingsLoanView {
     /// The balances and the classification.
-    pub summary: TakingsSummary,
+    pub summary: TakingsLoanSummary,
     /// The terms.
     pub terms: TakingsTerms,
     /// The part of the fee that is income.
@@ -110,7 +110,7 @@ pub struct PledgeView {
 /// The security of a loan.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-pub struct SecurityView {
+pub struct LoanSecurityView {
     /// The loan.
     pub loan_id: LoanId,
     /// The loan's product.

@@ -14,10 +14,10 @@
 pub(super) const COLUMN_BYTES: usize = 4;
 
 /// The number of bytes read at once. It covers 32 bits at any bit offset.
-const WINDOW_BYTES: usize = 8;
+const READ_WINDOW_BYTES: usize = 8;
 
 #[derive(Clone, Copy)]
-struct PackedColumn {
+struct PackedColumnLayout {
     min: u32,
     /// The number of bits per row, from 0 to 32.
     width: u8,
@@ -25,9 +25,9 @@ struct PackedColumn {
 
 /// Packed rows. See the module documentation.
 pub(super) struct PackedRows {
-    layout: Box<[PackedColumn]>,
+    layout: Box<[PackedColumnLayout]>,
     row_bits: usize,
-    /// The rows, followed by [`WINDOW_BYTES`] of padding.
+    /// The rows, followed by [`READ_WINDOW_BYTES`] of padding.
     bits: Box<[u8]>,
 }
 
@@ -35,7 +35,7 @@ fn column_values(row: &[u8]) -> impl Iterator<Item = u32> {
     row.as_chunks::<COLUMN_BYTES>().0.iter().map(|bytes| u32::from_le_bytes(*bytes))
 }
 
-fn compute_column_layout(rows: &[u8], row_bytes: usize) -> Box<[PackedColumn]> {
+fn compute_column_layout(rows: &[u8], row_bytes: usize) -> Box<[PackedColumnLayout]> {
     let mut ranges = vec![(u32::MAX, 0_u32); row_bytes / COLUMN_BYTES];
     for row in rows.chunks_exact(row_bytes) {
         for ((min, max), value) in ranges.iter_mut().zip(column_values(row)) {
@@ -44,7 +44,7 @@ fn compute_column_layout(rows: &[u8], row_bytes: usize) -> Box<[PackedColumn]> {
     }
     let column = |(min, max): (u32, u32)| {
         let width = u32::BITS - max.saturating_sub(min).leading_zeros();
-        PackedColumn { min, width: width.to_le_bytes()[0] }
+        PackedColumnLayout { min, width: width.to_le_bytes()[0] }
     };
     ranges.into_iter().map(column).collect()
 }
@@ -55,7 +55,8 @@ impl PackedRows {
         assert!(row_bytes.is_multiple_of(COLUMN_BYTES), "a row consists of whole columns");
         let layout = compute_column_layout(rows, row_bytes);
         let row_bits: usize = layout.iter().map(|column| usize::from(column.width)).sum();
-        let mut bits = Vec::with_capacity((row_bits * (rows.len() / row_bytes)).div_ceil(8) + WINDOW_BYTES);
+        let mut bits =
+            Vec::with_capacity((row_bits * (rows.len() / row_bytes)).div_ceil(8) + READ_WINDOW_BYTES);
         let (mut buffer, mut buffered_bits) = (0_u64, 0_u8);
         for row in rows.chunks_exact(row_bytes) {
             for (column, value) in layout.iter().zip(column_values(row)) {
@@ -68,7 +69,7 @@ impl PackedRows {
             }
         }
         bits.extend_from_slice(&buffer.to_le_bytes()[..usize::from(buffered_bits.div_ceil(8))]);
-        bits.extend_from_slice(&[0; WINDOW_BYTES]);
+        bits.extend_from_slice(&[0; READ_WINDOW_BYTES]);
         Self { layout, row_bits, bits: bits.into_boxed_slice() }
     }
 
@@ -77,7 +78,7 @@ impl PackedRows {
         let mut position = number * self.row_bits;
         for (column, bytes) in self.layout.iter().zip(row.as_chunks_mut::<COLUMN_BYTES>().0) {
             let window = self.bits[position / 8..]
-                .first_chunk::<WINDOW_BYTES>()
+                .first_chunk::<READ_WINDOW_BYTES>()
                 .expect("the rows are followed by padding");
             let difference = (u64::from_le_bytes(*window) >> (position % 8)) & ((1_u64 << column.width) - 1);
             let difference = u32::try_from(difference).expect("a column has at most 32 bits");

@@ -25,7 +25,7 @@ fn bucket_of(hash: u32, buckets: usize) -> usize {
 
 impl PackedIndex {
     /// Moves the entries of cold slots here from a hash table, which shrinks.
-    pub(crate) fn take_from(&mut self, index: &mut SlotIndex, is_cold: &dyn Fn(u32) -> bool) {
+    pub(crate) fn take_cold_entries_from(&mut self, index: &mut SlotIndex, is_cold: &dyn Fn(u32) -> bool) {
         let mut entries = index.extract_matching(is_cold);
         if entries.is_empty() {
             return;
@@ -69,8 +69,8 @@ mod tests {
         };
         let (mut index, mut packed) = (SlotIndex::default(), PackedIndex::default());
         (0..3_000).for_each(|slot| index.insert(hash(slot), slot));
-        packed.take_from(&mut index, &|slot| slot % 3 == 0);
-        packed.take_from(&mut index, &|slot| slot % 3 == 1);
+        packed.take_cold_entries_from(&mut index, &|slot| slot % 3 == 0);
+        packed.take_cold_entries_from(&mut index, &|slot| slot % 3 == 1);
         assert_eq!(index.len(), 1_000);
         for slot in 0..3_100 {
             let expected =

@@ -13,7 +13,7 @@ const RECORDS_PER_GROUP: usize = 32;
 
 /// The layout of [`RECORDS_PER_GROUP`] consecutive records.
 #[derive(Clone, Copy)]
-struct RecordGroup {
+struct RecordGroupLayout {
     /// A bit for each record, set if it is cold.
     cold: u32,
     /// The number of cold records in earlier groups.
@@ -28,7 +28,7 @@ enum HotOrColdPosition {
 
 /// See the module documentation.
 pub(crate) struct PackedPage<T> {
-    groups: Box<[RecordGroup]>,
+    groups: Box<[RecordGroupLayout]>,
     hot: Box<[T]>,
     cold: PackedRows,
     cold_len: usize,
@@ -45,7 +45,7 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
         let mut cold_before = 0;
         let group = |flags: &[bool]| {
             let cold = flags.iter().rev().fold(0_u32, |bits, is_cold| (bits << 1) | u32::from(*is_cold));
-            let group = RecordGroup { cold, cold_before };
+            let group = RecordGroupLayout { cold, cold_before };
             cold_before += cold.count_ones();
             group
         };

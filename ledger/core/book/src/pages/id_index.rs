@@ -31,7 +31,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub(crate) type IdSlotEntry = (u128, u64);
 
 const ENTRY_BYTES: usize = 24;
-const LEAF_ENTRIES: usize = if cfg!(test) { 16 } else { PAGE_BYTES / ENTRY_BYTES };
+const LEAF_ENTRIES_MAX: usize = if cfg!(test) { 16 } else { PAGE_BYTES / ENTRY_BYTES };
 /// The number of leaves in level 0, and the factor by which each further level is larger.
 const FAN_OUT: usize = 8;
 /// The most leaves of the lower level that one compaction step rewrites.
@@ -83,12 +83,12 @@ pub(crate) struct IdIndex {
 }
 
 fn entry_at(bytes: &[u8], position: usize) -> IdSlotEntry {
-    let entry = FieldReader::new(&bytes[position * ENTRY_BYTES..]).index_entry();
+    let entry = FieldReader::new(&bytes[position * ENTRY_BYTES..]).read_index_entry();
     entry.expect("a leaf's entries fit in its page")
 }
 
 /// Returns the words and bits that represent an id in a filter.
-fn filter_bits(id: u128) -> [(usize, u64); 4] {
+fn bloom_filter_bits(id: u128) -> [(usize, u64); 4] {
     let (first, second) = (hash_of(id), hash_of(!id));
     [first, first >> 16, second, second >> 16]
         .map(|hash| (usize::try_from(hash >> 6).unwrap_or(0) % BLOOM_FILTER_WORDS, 1_u64 << (hash & 63)))
@@ -116,8 +116,9 @@ impl IdIndex {
 
     fn search_leaf(&self, leaf: &Leaf, id: u128, slots: &mut Vec<u64>) {
         let filters = || self.filters.lock().unwrap_or_else(PoisonError::into_inner);
-        let passes =
-            |filter: &BloomFilter| filter_bits(id).iter().all(|(word, bit)| filter.words[*word] & bit != 0);
+        let passes = |filter: &BloomFilter| {
+            bloom_filter_bits(id).iter().all(|(word, bit)| filter.words[*word] & bit != 0)
+        };
         let passed = filters()
             .get(&(leaf.page % CACHED_BLOOM_FILTERS_MAX))
             .filter(|found| found.page == leaf.page)
@@ -132,7 +133,7 @@ impl IdIndex {
         let len = usize::from(leaf.len);
         if passed.is_none() {
             let mut words = vec![0; BLOOM_FILTER_WORDS];
-            for (word, bit) in (0..len).flat_map(|position| filter_bits(entry_at(&bytes, position).0)) {
+            for (word, bit) in (0..len).flat_map(|position| bloom_filter_bits(entry_at(&bytes, position).0)) {
                 words[word] |= bit;
             }
             filters().insert(leaf.page % CACHED_BLOOM_FILTERS_MAX, BloomFilter { page: leaf.page, words });
@@ -224,7 +225,7 @@ impl IdIndex {
         #[allow(clippy::stable_sort_primitive, reason = "faster on concatenated sorted input")]
         entries.sort();
         entries.dedup();
-        let count = entries.len().div_ceil(LEAF_ENTRIES).max(1);
+        let count = entries.len().div_ceil(LEAF_ENTRIES_MAX).max(1);
         for part in entries.chunks(entries.len().div_ceil(count).max(1)) {
             let page = self.free.pop().unwrap_or_else(|| {
                 self.pages += 1;
@@ -233,7 +234,7 @@ impl IdIndex {
             assert!(page < 1 << (u32::BITS - INDEX_TAG_BITS), "an index has fewer than 2^24 leaves");
             let mut writer = FieldWriter { bytes: Vec::with_capacity(PAGE_BYTES) };
             for entry in part {
-                writer.index_entry(*entry);
+                writer.write_index_entry(*entry);
             }
             writer.bytes.resize(PAGE_BYTES, 0);
             self.unstored.insert(page, Arc::new(writer.bytes));
@@ -247,7 +248,7 @@ impl IdIndex {
     }
 
     /// Returns the number of pages that stay in memory until the next checkpoint is durable.
-    pub(crate) fn unstored_pages(&self) -> usize {
+    pub(crate) fn unstored_page_count(&self) -> usize {
         self.unstored.len()
     }
 
@@ -255,12 +256,12 @@ impl IdIndex {
         self.frozen = self.unstored.keys().rev().copied().collect();
     }
 
-    pub(super) fn has_frozen(&self) -> bool {
+    pub(super) fn has_frozen_pages(&self) -> bool {
         !self.frozen.is_empty()
     }
 
     /// Appends pages of the last freeze until there are `pages_max`.
-    pub(super) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
+    pub(super) fn take_frozen_pages(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
         while pages.len() < pages_max
             && let Some(page) = self.frozen.pop()
         {
@@ -281,10 +282,10 @@ impl IdIndex {
     pub(super) fn encode(&self, writer: &mut FieldWriter) {
         writer.u32(self.pages);
         writer.list(&self.levels, |writer, level| {
-            writer.index_entry(level.cursor);
+            writer.write_index_entry(level.cursor);
             writer.map(&level.leaves, |writer, (first, leaf)| {
-                writer.index_entry(*first);
-                writer.index_entry(leaf.last);
+                writer.write_index_entry(*first);
+                writer.write_index_entry(leaf.last);
                 writer.u32(leaf.page);
                 writer.u16(leaf.len);
             });
@@ -297,11 +298,11 @@ impl IdIndex {
             return None;
         }
         for _ in 0..reader.u16()? {
-            let mut level = LeafLevel { cursor: reader.index_entry()?, ..LeafLevel::default() };
+            let mut level = LeafLevel { cursor: reader.read_index_entry()?, ..LeafLevel::default() };
             for _ in 0..reader.u32()? {
-                let first = reader.index_entry()?;
-                let leaf = Leaf { last: reader.index_entry()?, page: reader.u32()?, len: reader.u16()? };
-                if first > leaf.last || leaf.page >= index.pages || usize::from(leaf.len) > LEAF_ENTRIES {
+                let first = reader.read_index_entry()?;
+                let leaf = Leaf { last: reader.read_index_entry()?, page: reader.u32()?, len: reader.u16()? };
+                if first > leaf.last || leaf.page >= index.pages || usize::from(leaf.len) > LEAF_ENTRIES_MAX {
                     return None;
                 }
                 index.highest = index.highest.max(leaf.last.0);
@@ -314,14 +315,14 @@ impl IdIndex {
 }
 
 impl FieldWriter {
-    fn index_entry(&mut self, (id, slot): IdSlotEntry) {
+    fn write_index_entry(&mut self, (id, slot): IdSlotEntry) {
         self.u128(id);
         self.u64(slot);
     }
 }
 
 impl FieldReader<'_> {
-    fn index_entry(&mut self) -> Option<IdSlotEntry> {
+    fn read_index_entry(&mut self) -> Option<IdSlotEntry> {
         Some((self.u128()?, self.u64()?))
     }
 }

@@ -13,7 +13,7 @@
 use super::id_index::IdIndex;
 use super::sparse::{ResidencyBitmap, SparsePage};
 use super::storage::CachedPageSource;
-use super::{PageCheckpointState, PagedTable, Record, StoredPage, page_bytes};
+use super::{PageCheckpointState, PageRepresentation, PagedTable, Record, page_bytes};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::tables::{Table, TablePage};
 use sha2::{Digest, Sha256};
@@ -79,7 +79,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     }
 
     /// Reads all records of a page from the checkpoint, without filling the cache.
-    pub(super) fn stored_records(&self, page: usize) -> Vec<T> {
+    pub(super) fn read_checkpoint_records(&self, page: usize) -> Vec<T> {
         let (storage, table) = self.page_source_and_table();
         let bytes = storage.read(table, page_number(page));
         (0..PER_PAGE).map(|index_in_page| Self::read_record_from_page(&bytes, index_in_page)).collect()
@@ -109,9 +109,9 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     #[inline]
     pub(crate) fn is_resident(&self, slot: usize) -> bool {
         match &self.table.pages[slot / PER_PAGE] {
-            StoredPage::Plain(_) | StoredPage::Packed(_) => true,
-            StoredPage::Sparse(page) => page.residency.contains(slot % PER_PAGE),
-            StoredPage::Absent => false,
+            PageRepresentation::Plain(_) | PageRepresentation::Packed(_) => true,
+            PageRepresentation::Sparse(page) => page.residency.contains(slot % PER_PAGE),
+            PageRepresentation::Absent => false,
         }
     }
 
@@ -141,19 +141,20 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     #[inline]
     pub(crate) fn get_mut(&mut self, slot: usize) -> &mut T {
         if !self.is_resident(slot) {
-            self.load_retired(slot / PER_PAGE, slot % PER_PAGE);
+            self.load_evicted_record(slot / PER_PAGE, slot % PER_PAGE);
         }
         self.table.get_mut(slot)
     }
 
     #[cold]
-    fn load_retired(&mut self, page: usize, index_in_page: usize) {
+    fn load_evicted_record(&mut self, page: usize, index_in_page: usize) {
         let record = self.table.read_evicted(page, index_in_page);
         let stored = &mut self.table.pages[page];
-        if matches!(stored, StoredPage::Absent) {
-            *stored = StoredPage::Sparse(Box::new(SparsePage::new(ResidencyBitmap::empty(PER_PAGE), &[])));
+        if matches!(stored, PageRepresentation::Absent) {
+            *stored =
+                PageRepresentation::Sparse(Box::new(SparsePage::new(ResidencyBitmap::empty(PER_PAGE), &[])));
         }
-        if let StoredPage::Sparse(sparse) = stored {
+        if let PageRepresentation::Sparse(sparse) = stored {
             sparse.insert(index_in_page, record);
         }
     }
@@ -171,9 +172,9 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     fn resident_records_in_page(&self, page: usize) -> impl Iterator<Item = (usize, T)> {
         // A restart scans all records, so the usual page is iterated as a slice.
         let (plain, other_count): (&[T], usize) = match &self.table.pages[page] {
-            StoredPage::Plain(plain) => (&plain.0, 0),
-            StoredPage::Packed(_) | StoredPage::Sparse(_) => (&[], PER_PAGE),
-            StoredPage::Absent => (&[], 0),
+            PageRepresentation::Plain(plain) => (&plain.0, 0),
+            PageRepresentation::Packed(_) | PageRepresentation::Sparse(_) => (&[], PER_PAGE),
+            PageRepresentation::Absent => (&[], 0),
         };
         let first = page * PER_PAGE;
         let others = (first..first + other_count).filter(|slot| self.is_resident(*slot));
@@ -190,18 +191,18 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
 
     /// Returns the number of records that are not in memory.
     pub(crate) fn evicted_count(&self) -> usize {
-        let evicted = |page: &StoredPage<T, PER_PAGE>| match page {
-            StoredPage::Plain(_) | StoredPage::Packed(_) => 0,
-            StoredPage::Sparse(page) => PER_PAGE - page.residency.resident_count(),
-            StoredPage::Absent => PER_PAGE,
+        let evicted = |page: &PageRepresentation<T, PER_PAGE>| match page {
+            PageRepresentation::Plain(_) | PageRepresentation::Packed(_) => 0,
+            PageRepresentation::Sparse(page) => PER_PAGE - page.residency.resident_count(),
+            PageRepresentation::Absent => PER_PAGE,
         };
         self.table.pages.iter().map(evicted).sum()
     }
 
     /// Returns the first slot from `slot` on that is in memory or past the table's end, or `end` if that is lower.
-    pub(crate) fn next_resident(&self, mut slot: usize, end: usize) -> usize {
+    pub(crate) fn next_resident_slot(&self, mut slot: usize, end: usize) -> usize {
         while slot < end.min(self.len()) && !self.is_resident(slot) {
-            let is_absent = matches!(self.table.pages[slot / PER_PAGE], StoredPage::Absent);
+            let is_absent = matches!(self.table.pages[slot / PER_PAGE], PageRepresentation::Absent);
             slot = if is_absent { (slot / PER_PAGE + 1) * PER_PAGE } else { slot + 1 };
         }
         slot.min(end)
@@ -210,7 +211,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     /// Returns the first page at or after `page` that has resident records and lies entirely below slot `end`.
     pub(crate) fn next_resident_page(&self, page: usize, end: usize) -> Option<usize> {
         let mut pages = page..end.min(self.len()) / PER_PAGE;
-        pages.find(|page| !matches!(self.table.pages[*page], StoredPage::Absent))
+        pages.find(|page| !matches!(self.table.pages[*page], PageRepresentation::Absent))
     }
 
     /// Returns the resident records of a page that `is_cold` selects, if they are at least a quarter of all
@@ -238,7 +239,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
                 continue;
             }
             let (mut records, mut residency) =
-                (self.table.stored_records(page), ResidencyBitmap::empty(PER_PAGE));
+                (self.table.read_checkpoint_records(page), ResidencyBitmap::empty(PER_PAGE));
             for (slot, record) in self.resident_records_in_page(page) {
                 let stored = &mut records[slot % PER_PAGE];
                 if slots.binary_search(&slot).is_ok() && stored.as_bytes() == record.as_bytes() {
@@ -249,11 +250,11 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
                 }
             }
             match residency.resident_count() {
-                0 => self.table.pages[page] = StoredPage::Absent,
+                0 => self.table.pages[page] = PageRepresentation::Absent,
                 count if count == PER_PAGE => {}
                 _ => {
                     self.table.pages[page] =
-                        StoredPage::Sparse(Box::new(SparsePage::new(residency, &records)));
+                        PageRepresentation::Sparse(Box::new(SparsePage::new(residency, &records)));
                 }
             }
         }
@@ -269,7 +270,8 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
                 self.table.page_records(page)[..count].iter().for_each(|record| sink(record.as_bytes()));
                 continue;
             }
-            let known = matches!(stored, StoredPage::Absent).then(|| self.table.page_source_and_table());
+            let known =
+                matches!(stored, PageRepresentation::Absent).then(|| self.table.page_source_and_table());
             match known.and_then(|(storage, table)| storage.source.hash(table, page_number(page))) {
                 Some(hash) => sink(&hash),
                 None => sink(&Sha256::digest(page_bytes(&self.table.page_records(page)))[..16]),
@@ -295,21 +297,21 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         self.ids.iter_mut().for_each(IdIndex::freeze);
     }
 
-    pub(crate) fn has_frozen(&self) -> bool {
-        self.ids.iter().any(IdIndex::has_frozen) || self.table.has_frozen()
+    pub(crate) fn has_frozen_pages(&self) -> bool {
+        self.ids.iter().any(IdIndex::has_frozen_pages) || self.table.has_frozen()
     }
 
     /// Appends pages of the last freeze until there are about `pages_max`.
-    pub(crate) fn take_frozen(&mut self, table: Table, pages_max: usize, pages: &mut Vec<TablePage>) {
+    pub(crate) fn take_frozen_pages(&mut self, table: Table, pages_max: usize, pages: &mut Vec<TablePage>) {
         let copies = self.table.take_frozen(pages_max.saturating_sub(pages.len()));
         pages.extend(copies.into_iter().map(|copy| TablePage { table, page: copy.page, bytes: copy.bytes }));
         for index in &mut self.ids {
-            index.take_frozen(pages_max, pages);
+            index.take_frozen_pages(pages_max, pages);
         }
     }
 
     /// Returns the number of records that a restore will leave on disk.
-    pub(crate) fn unrestored_count(&self) -> usize {
+    pub(crate) fn count_left_on_disk_by_restore(&self) -> usize {
         let evicted = |layout: &PageResidency| match layout {
             PageResidency::Resident => 0,
             PageResidency::Sparse(residency) => PER_PAGE.saturating_sub(residency.resident_count()),
@@ -320,7 +322,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
 
     fn restore_absent_pages(&mut self) {
         while self.layouts.get(self.table.pages.len()) == Some(&PageResidency::Absent) {
-            self.table.pages.push(StoredPage::Absent);
+            self.table.pages.push(PageRepresentation::Absent);
             self.table.states.push(PageCheckpointState::Clean);
             self.table.last_saved.push(0);
         }
@@ -333,7 +335,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         self.table.restore_page(bytes);
         if let Some(PageResidency::Sparse(residency)) = self.layouts.get(page) {
             let sparse = SparsePage::new(residency.clone(), &self.table.page_records(page));
-            self.table.pages[page] = StoredPage::Sparse(Box::new(sparse));
+            self.table.pages[page] = PageRepresentation::Sparse(Box::new(sparse));
         }
     }
 
@@ -368,16 +370,16 @@ impl<T: Record, const PER_PAGE: usize> AnyTieredTable for TieredTable<T, PER_PAG
         for index in &self.ids {
             index.encode(writer);
         }
-        let kind = |page: &StoredPage<T, PER_PAGE>| match page {
-            StoredPage::Plain(_) | StoredPage::Packed(_) => 1_u8,
-            StoredPage::Absent => 2,
-            StoredPage::Sparse(_) => 3,
+        let kind = |page: &PageRepresentation<T, PER_PAGE>| match page {
+            PageRepresentation::Plain(_) | PageRepresentation::Packed(_) => 1_u8,
+            PageRepresentation::Absent => 2,
+            PageRepresentation::Sparse(_) => 3,
         };
         let runs = self.table.pages.chunk_by(|one, other| kind(one) == kind(other));
         for run in runs.flat_map(|run| run.chunks(RUN_PAGES_MAX)) {
             writer.u8(kind(&run[0]));
             writer.list(run, |writer, page| {
-                if let StoredPage::Sparse(page) = page {
+                if let PageRepresentation::Sparse(page) = page {
                     page.residency.0.iter().for_each(|word| writer.u64(*word));
                 }
             });

@@ -16,9 +16,9 @@ type LargeTable = TieredTable<LargeRecord, { per_page::<LargeRecord>() }>;
 const TEST_TABLE: Table = Table::LoanRecords;
 
 #[derive(Clone, Default)]
-struct StoredPages(BTreeMap<(u16, u32), Arc<Vec<u8>>>);
+struct FakeCheckpoint(BTreeMap<(u16, u32), Arc<Vec<u8>>>);
 
-impl PageSource for StoredPages {
+impl PageSource for FakeCheckpoint {
     fn read(&self, table: u16, page: u32) -> Result<Option<Vec<u8>>, PageSourceError> {
         Ok(self.0.get(&(table, page)).map(|bytes| Vec::clone(bytes)))
     }
@@ -28,7 +28,7 @@ impl PageSource for StoredPages {
     }
 }
 
-impl StoredPages {
+impl FakeCheckpoint {
     fn page_source(&self) -> Arc<CachedPageSource> {
         Arc::new(CachedPageSource::new(Arc::new(self.clone())))
     }
@@ -43,8 +43,8 @@ impl StoredPages {
         table.encode_layout(&mut layout);
         table.freeze();
         meanwhile(table);
-        while table.has_frozen() {
-            table.take_frozen(TEST_TABLE, pages.len() + 2, &mut pages);
+        while table.has_frozen_pages() {
+            table.take_frozen_pages(TEST_TABLE, pages.len() + 2, &mut pages);
         }
         self.0.extend(pages.into_iter().map(|page| ((page.table.number(), page.page), Arc::new(page.bytes))));
         table.attach(&self.page_source(), TEST_TABLE);
@@ -80,7 +80,7 @@ fn digest_input(table: &LargeTable) -> Vec<u8> {
 #[test]
 fn eviction_changes_no_record_checkpoint_or_digest() {
     let (mut table, mut plain, mut checkpoint) =
-        (LargeTable::new(), LargeTable::new(), StoredPages::default());
+        (LargeTable::new(), LargeTable::new(), FakeCheckpoint::default());
     let mut most_evicted = 0;
     for round in 0..14 {
         for _ in 0..5 {
@@ -112,7 +112,7 @@ fn eviction_changes_no_record_checkpoint_or_digest() {
 
 #[test]
 fn stored_index_finds_every_slot_of_every_id() {
-    let (mut table, mut checkpoint) = (LargeTable::new(), StoredPages::default());
+    let (mut table, mut checkpoint) = (LargeTable::new(), FakeCheckpoint::default());
     let mut model: BTreeMap<u128, Vec<u64>> = BTreeMap::new();
     let mut layout = checkpoint.take_checkpoint(&mut table, |_| {});
     let mut slot = 0_u64;

@@ -25,16 +25,16 @@ const TAG_NEXT_DONE: u8 = 2;
 
 impl FieldWriter {
     /// Truncates an extremely long string. The truncated string is still rejected as too long.
-    fn text(&mut self, text: &str) {
+    fn write_text(&mut self, text: &str) {
         let text = &text[..text.floor_char_boundary(usize::from(u16::MAX))];
         self.u16(u16::try_from(text.len()).unwrap_or(u16::MAX));
         self.bytes.extend_from_slice(text.as_bytes());
     }
 
-    fn batch_file(&mut self, file: &BatchFile) {
+    fn write_batch_file(&mut self, file: &BatchFile) {
         self.u128(file.key);
         for text in [&file.message_id, &file.initiator, &file.format, &file.submitted_by] {
-            self.text(text);
+            self.write_text(text);
         }
         self.bytes.extend_from_slice(&file.content);
         self.u8(match file.acceptance {
@@ -49,28 +49,28 @@ impl FieldWriter {
         self.u8(u8::from(file.needs_release));
     }
 
-    fn batch_progress(&mut self, progress: &BatchProgress) {
+    fn write_batch_progress(&mut self, progress: &BatchProgress) {
         self.u64(progress.position);
         self.u64(progress.taken);
         self.u128(progress.taken_sum.get());
         self.u64(progress.refused);
     }
 
-    fn batch_entry(&mut self, entry: &BatchEntry) {
-        self.batch_file(&entry.file);
+    fn write_batch_entry(&mut self, entry: &BatchEntry) {
+        self.write_batch_file(&entry.file);
         self.u16(entry.state.number());
         self.i32(entry.next_on.get());
-        self.text(&entry.released_by);
-        self.text(&entry.cancelled_by);
-        self.batch_progress(&entry.progress);
+        self.write_text(&entry.released_by);
+        self.write_text(&entry.cancelled_by);
+        self.write_batch_progress(&entry.progress);
         self.u64(entry.submitted_at.get());
         self.u64(entry.changed_at.get());
         self.u64(entry.goes_since.get());
         self.u64(entry.goes_from);
     }
 
-    fn instruction(&mut self, instruction: &Instruction) {
-        self.text(&instruction.name);
+    fn write_instruction(&mut self, instruction: &Instruction) {
+        self.write_text(&instruction.name);
         self.u128(instruction.debit_account_id.get());
         self.u128(instruction.credit_account_id.get());
         self.u128(instruction.loan_id);
@@ -78,23 +78,23 @@ impl FieldWriter {
         self.u128(instruction.amount.unwrap_or_default().get());
         self.u32(instruction.ledger.get());
         self.i32(instruction.first_on.get());
-        self.period(instruction.every);
+        self.write_period(instruction.every);
         self.i32(instruction.last_on.map_or(i32::MAX, BusinessDate::get));
-        self.text(&instruction.given_by);
-        self.text(&instruction.cancelled_by);
+        self.write_text(&instruction.given_by);
+        self.write_text(&instruction.cancelled_by);
     }
 
-    fn standing_instructions(&mut self, standing: &StandingInstructions) {
+    fn write_standing_instructions(&mut self, standing: &StandingInstructions) {
         self.i32(standing.started_through.get());
         self.u32(u32::try_from(standing.by_name.len()).unwrap_or(u32::MAX));
         for instruction in standing.by_name.values() {
-            self.instruction(instruction);
+            self.write_instruction(instruction);
         }
     }
 }
 
 impl FieldReader<'_> {
-    fn text(&mut self) -> Option<String> {
+    fn read_text(&mut self) -> Option<String> {
         let count = usize::from(self.u16()?);
         // The log may contain a string over the limit, which is then rejected, but its length is still
         // bounded.
@@ -102,10 +102,10 @@ impl FieldReader<'_> {
         String::from_utf8(bytes).ok()
     }
 
-    fn file(&mut self) -> Option<BatchFile> {
+    fn read_batch_file(&mut self) -> Option<BatchFile> {
         let key = self.u128()?;
         let [message_id, initiator, format, submitted_by] =
-            [self.text()?, self.text()?, self.text()?, self.text()?];
+            [self.read_text()?, self.read_text()?, self.read_text()?, self.read_text()?];
         let mut content = [0_u8; 32];
         for byte in &mut content {
             *byte = self.u8()?;
@@ -131,7 +131,7 @@ impl FieldReader<'_> {
         })
     }
 
-    fn progress(&mut self) -> Option<BatchProgress> {
+    fn read_batch_progress(&mut self) -> Option<BatchProgress> {
         Some(BatchProgress {
             position: self.u64()?,
             taken: self.u64()?,
@@ -140,14 +140,14 @@ impl FieldReader<'_> {
         })
     }
 
-    fn entry(&mut self) -> Option<BatchEntry> {
+    fn read_batch_entry(&mut self) -> Option<BatchEntry> {
         Some(BatchEntry {
-            file: self.file()?,
+            file: self.read_batch_file()?,
             state: BatchState::from_number(self.u16()?)?,
             next_on: BusinessDate::new(self.i32()?),
-            released_by: self.text()?,
-            cancelled_by: self.text()?,
-            progress: self.progress()?,
+            released_by: self.read_text()?,
+            cancelled_by: self.read_text()?,
+            progress: self.read_batch_progress()?,
             submitted_at: Timestamp::new(self.u64()?),
             changed_at: Timestamp::new(self.u64()?),
             goes_since: Timestamp::new(self.u64()?),
@@ -155,29 +155,29 @@ impl FieldReader<'_> {
         })
     }
 
-    fn instruction(&mut self) -> Option<Instruction> {
+    fn read_instruction(&mut self) -> Option<Instruction> {
         Some(Instruction {
-            name: self.text()?,
+            name: self.read_text()?,
             debit_account_id: AccountId::new(self.u128()?),
             credit_account_id: AccountId::new(self.u128()?),
             loan_id: self.u128()?,
             amount: Some(Amount::new(self.u128()?)).filter(|amount| !amount.is_zero()),
             ledger: LedgerCode::new(self.u32()?),
             first_on: BusinessDate::new(self.i32()?),
-            every: self.period()?,
+            every: self.read_period()?,
             last_on: Some(self.i32()?).filter(|last| *last != i32::MAX).map(BusinessDate::new),
-            given_by: self.text()?,
-            cancelled_by: self.text()?,
+            given_by: self.read_text()?,
+            cancelled_by: self.read_text()?,
         })
     }
 
-    fn standing(&mut self) -> Option<StandingInstructions> {
+    fn read_standing_instructions(&mut self) -> Option<StandingInstructions> {
         let mut standing = StandingInstructions {
             started_through: BusinessDate::new(self.i32()?),
             ..StandingInstructions::default()
         };
         for _ in 0..self.u32()? {
-            let instruction = self.instruction()?;
+            let instruction = self.read_instruction()?;
             standing.by_name.insert(instruction.name.clone(), instruction);
         }
         Some(standing)
@@ -191,7 +191,7 @@ impl BatchOrder {
         match self {
             Self::Enter(file) => {
                 writer.u8(TAG_REGISTER_FILE);
-                writer.batch_file(file);
+                writer.write_batch_file(file);
             }
             Self::Release { key, by } | Self::Cancel { key, by } => {
                 writer.u8(if matches!(self, Self::Release { .. }) {
@@ -200,12 +200,12 @@ impl BatchOrder {
                     TAG_CANCEL_FILE
                 });
                 writer.u128(*key);
-                writer.text(by);
+                writer.write_text(by);
             }
             Self::Report { key, progress, next } => {
                 writer.u8(TAG_REPORT_PROGRESS);
                 writer.u128(*key);
-                writer.batch_progress(progress);
+                writer.write_batch_progress(progress);
                 let (number, day) = match next {
                     Next::GoesOn => (TAG_NEXT_CONTINUE, BusinessDate::ZERO),
                     Next::WaitsFor(day) => (TAG_NEXT_WAIT_FOR_DAY, *day),
@@ -221,12 +221,12 @@ impl BatchOrder {
             }
             Self::Instruct(instruction) => {
                 writer.u8(TAG_SET_INSTRUCTION);
-                writer.instruction(instruction);
+                writer.write_instruction(instruction);
             }
             Self::Withdraw { name, by } => {
                 writer.u8(TAG_WITHDRAW_INSTRUCTION);
-                writer.text(name);
-                writer.text(by);
+                writer.write_text(name);
+                writer.write_text(by);
             }
             Self::Begin { day } => {
                 writer.u8(TAG_BEGIN_DAY);
@@ -254,11 +254,11 @@ impl BatchOrder {
 
     fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         match reader.u8()? {
-            TAG_REGISTER_FILE => Some(Self::Enter(Box::new(reader.file()?))),
-            TAG_APPROVE_FILE => Some(Self::Release { key: reader.u128()?, by: reader.text()? }),
-            TAG_CANCEL_FILE => Some(Self::Cancel { key: reader.u128()?, by: reader.text()? }),
+            TAG_REGISTER_FILE => Some(Self::Enter(Box::new(reader.read_batch_file()?))),
+            TAG_APPROVE_FILE => Some(Self::Release { key: reader.u128()?, by: reader.read_text()? }),
+            TAG_CANCEL_FILE => Some(Self::Cancel { key: reader.u128()?, by: reader.read_text()? }),
             TAG_REPORT_PROGRESS => {
-                let (key, progress) = (reader.u128()?, reader.progress()?);
+                let (key, progress) = (reader.u128()?, reader.read_batch_progress()?);
                 let next = match (reader.u8()?, BusinessDate::new(reader.i32()?)) {
                     (TAG_NEXT_CONTINUE, _) => Next::GoesOn,
                     (TAG_NEXT_WAIT_FOR_DAY, day) => Next::WaitsFor(day),
@@ -272,8 +272,10 @@ impl BatchOrder {
                 let decision = if reader.flag()? { Decision::Post } else { Decision::Void };
                 Some(Self::Decide { key, decision })
             }
-            TAG_SET_INSTRUCTION => Some(Self::Instruct(Box::new(reader.instruction()?))),
-            TAG_WITHDRAW_INSTRUCTION => Some(Self::Withdraw { name: reader.text()?, by: reader.text()? }),
+            TAG_SET_INSTRUCTION => Some(Self::Instruct(Box::new(reader.read_instruction()?))),
+            TAG_WITHDRAW_INSTRUCTION => {
+                Some(Self::Withdraw { name: reader.read_text()?, by: reader.read_text()? })
+            }
             TAG_BEGIN_DAY => Some(Self::Begin { day: BusinessDate::new(reader.i32()?) }),
             _ => None,
         }
@@ -287,7 +289,7 @@ impl BatchReply {
         writer.u64(self.outcome.timestamp.get());
         writer.u16(self.outcome.status.number());
         if let Some(entry) = &self.entry {
-            writer.batch_entry(entry);
+            writer.write_batch_entry(entry);
         }
         writer.bytes
     }
@@ -297,7 +299,7 @@ impl BatchReply {
         let mut reader = FieldReader::new(bytes);
         let timestamp = Timestamp::new(reader.u64()?);
         let status = BatchStatus::from_number(reader.u16()?)?;
-        let entry = if reader.is_at_end() { None } else { Some(Box::new(reader.entry()?)) };
+        let entry = if reader.is_at_end() { None } else { Some(Box::new(reader.read_batch_entry()?)) };
         reader.is_at_end().then_some(Self { outcome: Outcome { timestamp, status }, entry })
     }
 }
@@ -315,10 +317,10 @@ impl Batches {
                 entry.file.message_id.len() <= TEXT_BYTES_MAX,
                 "registered message ids are within the length limit"
             );
-            writer.batch_entry(entry);
+            writer.write_batch_entry(entry);
         }
         if self.standing != StandingInstructions::default() {
-            writer.standing_instructions(&self.standing);
+            writer.write_standing_instructions(&self.standing);
         }
         writer.bytes
     }
@@ -328,16 +330,16 @@ impl Batches {
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         for entry in self.by_key.values() {
             let mut writer = FieldWriter::default();
-            writer.batch_file(&entry.file);
+            writer.write_batch_file(&entry.file);
             writer.u16(entry.state.number());
-            writer.text(&entry.released_by);
-            writer.text(&entry.cancelled_by);
-            writer.batch_progress(&entry.progress);
+            writer.write_text(&entry.released_by);
+            writer.write_text(&entry.cancelled_by);
+            writer.write_batch_progress(&entry.progress);
             sink(&writer.bytes);
         }
         if self.standing != StandingInstructions::default() {
             let mut writer = FieldWriter::default();
-            writer.standing_instructions(&self.standing);
+            writer.write_standing_instructions(&self.standing);
             sink(&writer.bytes);
         }
     }
@@ -363,12 +365,12 @@ impl Batches {
     fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         let mut batches = Self::default();
         for _ in 0..reader.u32()? {
-            let entry = reader.entry()?;
+            let entry = reader.read_batch_entry()?;
             batches.by_key.insert(entry.file.key, entry);
         }
         // If only page padding remains, there are no standing instructions.
         if !reader.has_only_zeros() {
-            batches.standing = reader.standing()?;
+            batches.standing = reader.read_standing_instructions()?;
         }
         Some(batches)
     }

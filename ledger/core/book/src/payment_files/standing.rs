@@ -71,7 +71,7 @@ impl Instruction {
     }
 
     /// Returns whether the instruction fully specifies a transfer of an amount or a repayment.
-    fn is_complete(&self) -> bool {
+    fn is_fully_specified(&self) -> bool {
         let is_transfer = !self.debit_account_id.is_zero() && !self.credit_account_id.is_zero();
         let has_parties = if self.loan_id == 0 {
             is_transfer && self.amount.is_some()
@@ -86,7 +86,7 @@ impl Instruction {
 
     /// Returns the invariant that the instruction under `name` violates, if any.
     pub fn violated_invariant(&self, name: &str) -> Option<String> {
-        let is_valid = self.name == name && !name.is_empty() && self.is_complete();
+        let is_valid = self.name == name && !name.is_empty() && self.is_fully_specified();
         (!is_valid)
             .then(|| format!("standing instruction '{name}': its name is inconsistent, or it is incomplete"))
     }
@@ -178,7 +178,7 @@ impl StandingInstructions {
             let is_same = existing == requested;
             return Some(if is_same { BatchStatus::Exists } else { BatchStatus::ExistsWithDifferentContent });
         }
-        if !requested.is_complete() || !requested.cancelled_by.is_empty() {
+        if !requested.is_fully_specified() || !requested.cancelled_by.is_empty() {
             return Some(BatchStatus::InstructionIncomplete);
         }
         if requested.first_on <= self.started_through {
@@ -221,7 +221,7 @@ mod tests {
         BusinessDate::new(Day::parse(text).unwrap().number())
     }
 
-    fn rent_instruction() -> Instruction {
+    fn sample_rent_instruction() -> Instruction {
         Instruction {
             name: "RENT".into(),
             debit_account_id: AccountId::new(1),
@@ -244,12 +244,15 @@ mod tests {
             let days = std::iter::successors(instruction.next_after(BusinessDate::ZERO), next).take(4);
             days.map(|day| Day::from_number(day.get()).unwrap().to_string()).collect()
         };
-        assert_eq!(days(&rent_instruction()), ["2026-01-31", "2026-02-28", "2026-03-31", "2026-04-30"]);
+        assert_eq!(
+            days(&sample_rent_instruction()),
+            ["2026-01-31", "2026-02-28", "2026-03-31", "2026-04-30"]
+        );
         let fortnight = Period { unit: PeriodUnit::Week, every: 2 };
         let short = Instruction {
             every: fortnight,
             last_on: Some(parse_business_date("2026-02-28")),
-            ..rent_instruction()
+            ..sample_rent_instruction()
         };
         assert_eq!(days(&short), ["2026-01-31", "2026-02-14", "2026-02-28"]);
         assert!(
@@ -257,7 +260,7 @@ mod tests {
                 && !short.falls_on(parse_business_date("2026-02-15"))
         );
         // Far in the future, the due date is still found exactly.
-        let late = rent_instruction().next_after(parse_business_date("2120-05-30")).unwrap();
+        let late = sample_rent_instruction().next_after(parse_business_date("2120-05-30")).unwrap();
         assert_eq!(late, parse_business_date("2120-05-31"));
     }
 
@@ -268,21 +271,21 @@ mod tests {
         let create = |instruction: Instruction| BatchOrder::Instruct(Box::new(instruction));
         let withdraw = |by: &str| BatchOrder::Withdraw { name: "RENT".into(), by: by.into() };
         assert_eq!(
-            apply(create(Instruction { name: String::new(), ..rent_instruction() })),
+            apply(create(Instruction { name: String::new(), ..sample_rent_instruction() })),
             BatchStatus::KeyMustNotBeZero
         );
         assert_eq!(
-            apply(create(Instruction { amount: None, ..rent_instruction() })),
+            apply(create(Instruction { amount: None, ..sample_rent_instruction() })),
             BatchStatus::InstructionIncomplete
         );
         assert_eq!(
-            apply(create(Instruction { loan_id: 7, ..rent_instruction() })),
+            apply(create(Instruction { loan_id: 7, ..sample_rent_instruction() })),
             BatchStatus::InstructionIncomplete
         );
         assert_eq!(apply(withdraw("bo")), BatchStatus::NotFound);
-        assert_eq!(apply(create(rent_instruction())), BatchStatus::Created);
-        assert_eq!(apply(create(rent_instruction())), BatchStatus::Exists);
-        let more = Instruction { amount: Some(Amount::new(501)), ..rent_instruction() };
+        assert_eq!(apply(create(sample_rent_instruction())), BatchStatus::Created);
+        assert_eq!(apply(create(sample_rent_instruction())), BatchStatus::Exists);
+        let more = Instruction { amount: Some(Amount::new(501)), ..sample_rent_instruction() };
         assert_eq!(apply(create(more)), BatchStatus::ExistsWithDifferentContent);
         let begin = |on: &str| BatchOrder::Begin { day: parse_business_date(on) };
         assert_eq!(apply(begin("2026-02-28")), BatchStatus::Created);
@@ -290,7 +293,7 @@ mod tests {
         let late = Instruction {
             name: "LATE".into(),
             first_on: parse_business_date("2026-02-28"),
-            ..rent_instruction()
+            ..sample_rent_instruction()
         };
         assert_eq!(apply(create(late)), BatchStatus::DayHasBegun);
         assert_eq!(apply(withdraw("")), BatchStatus::ReleaserMustBeNamed);

@@ -1,6 +1,6 @@
 //! Validation rules for creating an account, in the order in which they are checked.
 
-use super::{AccountPlan, AccountRejected, TransferRequest, reject};
+use super::{AccountPlan, AccountRejection, TransferRequest, reject};
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
 use crate::opening::AccountOpening;
@@ -19,7 +19,7 @@ pub(crate) struct AccountRequest<'a> {
 }
 
 impl PlanningView<'_> {
-    pub(crate) fn plan_account(&self, request: AccountRequest<'_>) -> Result<AccountPlan, AccountRejected> {
+    pub(crate) fn plan_account(&self, request: AccountRequest<'_>) -> Result<AccountPlan, AccountRejection> {
         let account = request.account;
         let rejected_with = |status| Err(reject(status, request.timestamp));
         if account.reserved != 0 || request.opening.is_some_and(|opening| opening.reserved != [0; 3]) {
@@ -94,7 +94,7 @@ impl PlanningView<'_> {
         let transfer_request = TransferRequest { transfer: &transfer, timestamp, chain, initiator };
         let existing = self
             .find_record(transfer.id)
-            .map(|existing| self.transfer_exists(transfer_request, existing).status);
+            .map(|existing| self.duplicate_transfer_outcome(transfer_request, existing).status);
         let was_posted = existing == Some(CreateTransferStatus::Exists) && !opening.has_two_sides();
         (!was_posted).then_some(Status::ExistsWithDifferentOpeningBalance)
     }
@@ -118,7 +118,7 @@ fn existing_account_rejection(
     request: AccountRequest<'_>,
     existing: &Account,
     internal_flags: AccountFlags,
-) -> AccountRejected {
+) -> AccountRejection {
     let account = request.account;
     let existing_flags = existing.flags.without(internal_flags);
     let rules = [

@@ -12,7 +12,7 @@
 //! debtor's shard knows who holds the parts of a claim, so a sale is detected only if that shard posts
 //! something.
 
-use super::{BalanceEffect, PlanningView, SpendingKind, TransferPlan, TransferRejected, TransferRequest};
+use super::{BalanceEffect, PlanningView, SpendingKind, TransferPlan, TransferRejection, TransferRequest};
 use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, is_bank_id};
 use crate::customer::CustomerState;
@@ -29,16 +29,16 @@ const LEG_DISTANCE_MAX: usize = 64;
 impl PlanningView<'_> {
     /// Plans a transfer, given the events of its command and its index among them.
     #[inline]
-    pub(crate) fn plan_in_command(
+    pub(crate) fn plan_transfer_in_command(
         &self,
         request: TransferRequest<'_>,
         (events, index): (&[Transfer], usize),
-    ) -> Result<TransferPlan, TransferRejected> {
+    ) -> Result<TransferPlan, TransferRejection> {
         let plan = self.plan_transfer(request)?;
         if request.initiator == Originator::Bank || !self.book.behaviour().validates_client_transfers() {
             return Ok(plan);
         }
-        if self.book.purposes.customers.has_restricted()
+        if self.book.purposes.customers.has_restricted_customers()
             && let Some(status) = self.customer_state_rejection(request, &plan)
         {
             return request.reject_with(status);
@@ -49,7 +49,9 @@ impl PlanningView<'_> {
         if is_bank_id(payment.get()) && is_known() {
             return request.reject_with(Status::TakesBackTheBanksOwn);
         }
-        if !request.has_flags(TransferFlags::IMPORTED) && self.reverses_nothing(request.transfer, payment) {
+        if !request.has_flags(TransferFlags::IMPORTED)
+            && self.reverses_unposted_payment(request.transfer, payment)
+        {
             return request.reject_with(Status::TakesBackNothing);
         }
         if self.is_partial_reversal(request, payment, (events, index)) {
@@ -96,7 +98,7 @@ impl PlanningView<'_> {
         let claims = &self.book.receivables;
         if let Some((_, sale)) = claims.find_assignment(payment.get())
             && sale.kind() == Some(Hand::Sold)
-            && self.book.accounts.serves(claims.claim(sale.claim).debtor)
+            && self.book.accounts.serves(claims.claim_at(sale.claim).debtor)
         {
             let id = request.transfer.id;
             let has_operation = claims.find_assignment(id.get()).is_some();

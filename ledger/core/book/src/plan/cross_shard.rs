@@ -1,7 +1,7 @@
 //! Planning that is specific to cross-shard payments. The payee's shard decides, and the payer's shard
 //! applies that decision. See [`clearing`](crate::clearing).
 
-use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejected, TransferRequest};
+use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejection, TransferRequest};
 use crate::plan::PlanningView;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
@@ -16,12 +16,12 @@ impl PlanningView<'_> {
 
     /// Posts or voids a payment that is reserved on this shard. The other shard relies on the result, so no
     /// account state can cause a rejection.
-    pub(super) fn plan_decision(
+    pub(super) fn plan_cross_shard_resolution(
         &self,
         request: TransferRequest<'_>,
-    ) -> Result<TransferPlan, TransferRejected> {
+    ) -> Result<TransferPlan, TransferRejection> {
         let transfer = request.transfer;
-        let Some(pending) = self.book.pendings.get_unrecorded(transfer.id) else {
+        let Some(pending) = self.book.pendings.find_in_flight_payment(transfer.id) else {
             return request.reject_with(Status::PendingTransferNotFound);
         };
         let reserved = pending.transfer.amount;

@@ -2,8 +2,8 @@
 //! differs.
 
 use super::resolution::resolved_amount;
-use super::{TransferRejected, TransferRequest, reject};
-use crate::clearing::as_submitted;
+use super::{TransferRejection, TransferRequest, reject};
+use crate::clearing::to_submitted_transfer;
 use crate::outcome::Outcome;
 use crate::plan::PlanningView;
 use crate::status::CreateTransferStatus as Status;
@@ -11,18 +11,21 @@ use crate::transfer::{Transfer, TransferFlags};
 
 impl PlanningView<'_> {
     #[cold]
-    pub(super) fn transfer_exists(
+    pub(super) fn duplicate_transfer_outcome(
         &self,
         request: TransferRequest<'_>,
         existing: &Transfer,
-    ) -> TransferRejected {
+    ) -> TransferRejection {
         if existing.flags.contains(TransferFlags::BURNED) {
             return reject(previous_failure_status(request, existing), request.timestamp);
         }
-        let (requested, recorded) = (as_submitted(request.transfer), as_submitted(existing));
+        let (requested, recorded) =
+            (to_submitted_transfer(request.transfer), to_submitted_transfer(existing));
         let pending_id = request.transfer.pending_id;
-        let reserved =
-            || self.reserved_record(pending_id).expect("a posted or voided pending transfer has a record");
+        let reserved = || {
+            self.find_reservation_record(pending_id)
+                .expect("a posted or voided pending transfer has a record")
+        };
         let mismatch = compare_with_record(&requested, &recorded, reserved);
         match mismatch {
             Some(status) => reject(status, request.timestamp),
@@ -67,7 +70,7 @@ fn compare_with_record<'a>(
     let resolution_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
     first_violation(&first).or_else(|| {
         if transfer.flags.intersects(resolution_flags) {
-            first_violation(&resolution_differences(transfer, existing, reserved()))
+            first_violation(&resolution_field_mismatches(transfer, existing, reserved()))
         } else {
             first_violation(&field_mismatches(transfer, existing))
         }
@@ -76,7 +79,7 @@ fn compare_with_record<'a>(
 
 /// Like [`field_mismatches`], but treats the zero fields of a post or void as inherited from the pending
 /// transfer.
-fn resolution_differences(
+fn resolution_field_mismatches(
     transfer: &Transfer,
     existing: &Transfer,
     reserved: &Transfer,

@@ -60,7 +60,7 @@ impl TransferPlan {
     }
 
     /// Returns the id of the reservation that the plan resolves, or zero if there is none.
-    pub(crate) fn resolved_id(&self) -> TransferId {
+    pub(crate) fn resolved_pending_id(&self) -> TransferId {
         match self.effect {
             // This reservation has no separate record.
             BalanceEffect::Settle { .. } | BalanceEffect::Release { .. }
@@ -161,6 +161,6 @@ pub(crate) fn reject<S>(status: S, timestamp: Timestamp) -> RejectedOutcome<S> {
 }
 
 /// A rejection from planning an account.
-pub(crate) type AccountRejected = RejectedOutcome<CreateAccountStatus>;
+pub(crate) type AccountRejection = RejectedOutcome<CreateAccountStatus>;
 /// A rejection from planning a transfer.
-pub(crate) type TransferRejected = RejectedOutcome<CreateTransferStatus>;
+pub(crate) type TransferRejection = RejectedOutcome<CreateTransferStatus>;

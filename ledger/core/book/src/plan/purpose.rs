@@ -40,12 +40,18 @@ impl PlanningView<'_> {
             (payee.id, Some(payee.code))
         };
         let today = self.book.spending_day(timestamp);
-        self.first_violation(&PaymentToCheck { payer, payee, amount, today, repays_own_debt: false })
+        self.first_violated_restriction(&PaymentToCheck {
+            payer,
+            payee,
+            amount,
+            today,
+            repays_own_debt: false,
+        })
     }
 
     /// Returns the status of the first restriction that a payment of any kind violates.
     #[cold]
-    pub(crate) fn first_violation(&self, payment: &PaymentToCheck<'_>) -> Option<Status> {
+    pub(crate) fn first_violated_restriction(&self, payment: &PaymentToCheck<'_>) -> Option<Status> {
         let PaymentToCheck { payer: (slot, debit), payee: (payee, code), amount, today, .. } = *payment;
         if self.book.deposits.is_dormant(slot) {
             return Some(Status::DebitAccountIsDormant);

@@ -1,6 +1,6 @@
 //! A transfer that is being planned.
 
-use super::{TransferRejected, reject};
+use super::{TransferRejection, reject};
 use crate::bank_ids::Originator;
 use crate::quantity::Timestamp;
 use crate::status::CreateTransferStatus as Status;
@@ -16,7 +16,7 @@ pub(crate) struct TransferRequest<'a> {
 }
 
 impl TransferRequest<'_> {
-    pub(super) fn reject_with<T>(&self, status: Status) -> Result<T, TransferRejected> {
+    pub(super) fn reject_with<T>(&self, status: Status) -> Result<T, TransferRejection> {
         Err(reject(status, self.timestamp))
     }
 

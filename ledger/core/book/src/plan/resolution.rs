@@ -1,6 +1,6 @@
 //! Validation rules for posting or voiding a pending transfer, in the order in which they are checked.
 
-use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejected, TransferRequest};
+use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejection, TransferRequest};
 use crate::account::AccountFlags;
 use crate::clearing::is_clearing;
 use crate::pendings::Pending;
@@ -10,22 +10,22 @@ use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 
 impl PlanningView<'_> {
-    pub(super) fn plan_resolution(
+    pub(super) fn plan_post_or_void(
         &self,
         request: TransferRequest<'_>,
-    ) -> Result<TransferPlan, TransferRejected> {
+    ) -> Result<TransferPlan, TransferRejection> {
         if let Some(status) = first_invalid_field(request.transfer) {
             return request.reject_with(status);
         }
         let pending_id = request.transfer.pending_id;
-        let reserved = match self.reserved_record(pending_id) {
+        let reserved = match self.find_reservation_record(pending_id) {
             Some(record) if record.is_transfer() => record,
             Some(_) | None => return request.reject_with(Status::PendingTransferNotFound),
         };
         if !reserved.flags.contains(TransferFlags::PENDING) {
             return request.reject_with(Status::PendingTransferNotPending);
         }
-        if let Some(status) = first_difference(request.transfer, reserved) {
+        if let Some(status) = first_mismatch_with_pending(request.transfer, reserved) {
             return request.reject_with(status);
         }
         let amount = resolved_amount(request.transfer, reserved);
@@ -43,16 +43,16 @@ impl PlanningView<'_> {
             return request.reject_with(Status::PendingTransferExpired);
         }
         let timestamp = self.resolution_timestamp(request)?;
-        self.check_open(request, pending)?;
+        self.check_accounts_open(request, pending)?;
         let spending = if self.replaces_earlier_reservation(request) {
             SpendingKind::Exempt(Timestamp::ZERO)
         } else {
             SpendingKind::Own
         };
-        Ok(TransferPlan { spending, ..resolution_plan(request, pending, amount, timestamp) })
+        Ok(TransferPlan { spending, ..build_resolution_plan(request, pending, amount, timestamp) })
     }
 
-    fn resolution_timestamp(&self, request: TransferRequest<'_>) -> Result<Timestamp, TransferRejected> {
+    fn resolution_timestamp(&self, request: TransferRequest<'_>) -> Result<Timestamp, TransferRejection> {
         if !request.has_flags(TransferFlags::IMPORTED) {
             return Ok(request.timestamp);
         }
@@ -65,7 +65,11 @@ impl PlanningView<'_> {
 
     /// Checks that both accounts are open. A closed account accepts only voids and transfers that another
     /// shard relies on.
-    fn check_open(&self, request: TransferRequest<'_>, pending: &Pending) -> Result<(), TransferRejected> {
+    fn check_accounts_open(
+        &self,
+        request: TransferRequest<'_>,
+        pending: &Pending,
+    ) -> Result<(), TransferRejection> {
         let Transfer { debit_account_id, credit_account_id, .. } = pending.transfer;
         let is_relied_on =
             is_clearing(debit_account_id) || (is_clearing(credit_account_id) && !self.book.has_client_posts);
@@ -103,7 +107,7 @@ fn first_invalid_field(transfer: &Transfer) -> Option<Status> {
 }
 
 /// Returns the first specified field that differs from the pending transfer.
-fn first_difference(transfer: &Transfer, reserved: &Transfer) -> Option<Status> {
+fn first_mismatch_with_pending(transfer: &Transfer, reserved: &Transfer) -> Option<Status> {
     let debit = transfer.debit_account_id;
     let credit = transfer.credit_account_id;
     let rules = [
@@ -145,7 +149,7 @@ fn already_resolved_status(record: &Transfer) -> Status {
     }
 }
 
-fn resolution_plan(
+fn build_resolution_plan(
     request: TransferRequest<'_>,
     pending: &Pending,
     amount: Amount,

@@ -132,7 +132,7 @@ impl PlanningView<'_> {
 
     /// Returns whether a transfer reverses a payment that moved no money. For a cross-shard payment, the
     /// original payer's shard checks this.
-    pub(super) fn reverses_nothing(&self, reversal: &Transfer, payment: TransferId) -> bool {
+    pub(super) fn reverses_unposted_payment(&self, reversal: &Transfer, payment: TransferId) -> bool {
         !is_clearing(reversal.credit_account_id)
             && self
                 .completed_payment(payment)
@@ -157,7 +157,7 @@ impl PlanningView<'_> {
             }
             (amount, at.posted) = (resolving.amount, resolving.timestamp);
         } else if record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
-            at.counted = self.reserved_record(record.pending_id)?.timestamp;
+            at.counted = self.find_reservation_record(record.pending_id)?.timestamp;
         }
         let at = if is_bank_posting(&record) { PaymentTimestamps::default() } else { at };
         Some(CompletedPayment { record, amount, at })

@@ -1,7 +1,7 @@
 //! Validation rules for posting or reserving a transfer, in the order in which they are checked.
 
 use super::request::TransferRequest;
-use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejected};
+use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejection};
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
 use crate::clearing::is_clearing;
@@ -27,7 +27,7 @@ impl PlanningView<'_> {
     pub(crate) fn plan_transfer(
         &self,
         request: TransferRequest<'_>,
-    ) -> Result<TransferPlan, TransferRejected> {
+    ) -> Result<TransferPlan, TransferRejection> {
         let transfer = request.transfer;
         let resolution_flags =
             TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
@@ -36,7 +36,7 @@ impl PlanningView<'_> {
                 return request.reject_with(Status::ReservedFlag);
             }
             if transfer.flags.intersects(resolution_flags) {
-                return self.plan_decision(request);
+                return self.plan_cross_shard_resolution(request);
             }
         }
         if transfer.id.is_zero() {
@@ -49,10 +49,10 @@ impl PlanningView<'_> {
             return request.reject_with(Status::IdMustNotBeTheBanksOwn);
         }
         if let Some(existing) = self.find_record(transfer.id) {
-            return Err(self.transfer_exists(request, existing));
+            return Err(self.duplicate_transfer_outcome(request, existing));
         }
         if transfer.flags.intersects(resolution_flags) {
-            return self.plan_resolution(request);
+            return self.plan_post_or_void(request);
         }
         if let Some(status) = first_invalid_field(transfer) {
             return request.reject_with(status);
@@ -64,7 +64,7 @@ impl PlanningView<'_> {
         {
             return request.reject_with(status);
         }
-        let amount = moved_amount(request, sides);
+        let amount = amount_after_balancing(request, sides);
         let spending = self.check_balances(request, sides, timestamp, amount)?;
         let record = Transfer { amount, timestamp, ..*transfer };
         // Funds stay reserved until the other shard has decided.
@@ -89,7 +89,7 @@ impl PlanningView<'_> {
     fn resolve_accounts(
         &self,
         request: TransferRequest<'_>,
-    ) -> Result<TransferAccounts<'_>, TransferRejected> {
+    ) -> Result<TransferAccounts<'_>, TransferRejection> {
         let transfer = request.transfer;
         let Some(debit_slot) = self.slot_of(transfer.debit_account_id) else {
             return request.reject_with(Status::DebitAccountNotFound);
@@ -124,7 +124,7 @@ impl PlanningView<'_> {
         &self,
         request: TransferRequest<'_>,
         sides: TransferAccounts<'_>,
-    ) -> Result<Timestamp, TransferRejected> {
+    ) -> Result<Timestamp, TransferRejection> {
         if !request.has_flags(TransferFlags::IMPORTED) {
             return Ok(request.timestamp);
         }
@@ -157,7 +157,7 @@ impl PlanningView<'_> {
         sides: TransferAccounts<'_>,
         timestamp: Timestamp,
         amount: Amount,
-    ) -> Result<SpendingKind, TransferRejected> {
+    ) -> Result<SpendingKind, TransferRejection> {
         let TransferAccounts { debit, credit, .. } = sides;
         let fits = |balance: Amount| balance.checked_add(amount).is_some();
         if request.has_flags(TransferFlags::PENDING) {
@@ -205,19 +205,19 @@ impl PlanningView<'_> {
         if !debit.flags.with(credit.flags).intersects(AccountFlags::RESTRICTED.with(AccountFlags::EARNS)) {
             return Ok(SpendingKind::Own);
         }
-        self.check_agreements(request, sides, timestamp, amount)
+        self.check_spending_restrictions(request, sides, timestamp, amount)
     }
 
     /// Checks customer limits, spending rules and holds. They do not apply to the bank's own postings,
     /// amounts due on claims, or reversals.
     #[cold]
-    fn check_agreements(
+    fn check_spending_restrictions(
         &self,
         request: TransferRequest<'_>,
         sides: TransferAccounts<'_>,
         timestamp: Timestamp,
         amount: Amount,
-    ) -> Result<SpendingKind, TransferRejected> {
+    ) -> Result<SpendingKind, TransferRejection> {
         let TransferAccounts { debit, credit, .. } = sides;
         let spending = self.classify_spending(request).or_else(|status| request.reject_with(status))?;
         if matches!(spending, SpendingKind::Reversal(_)) && self.is_customer_closed(credit) {
@@ -266,7 +266,7 @@ impl PlanningView<'_> {
 
 /// Returns the amount to move: the requested amount, reduced by any balancing flags.
 #[inline]
-fn moved_amount(request: TransferRequest<'_>, sides: TransferAccounts<'_>) -> Amount {
+fn amount_after_balancing(request: TransferRequest<'_>, sides: TransferAccounts<'_>) -> Amount {
     let mut amount = request.transfer.amount;
     // The other shard checks the balance of the account that a clearing account represents.
     if request.has_flags(TransferFlags::BALANCING_DEBIT) && !is_clearing(sides.debit.id) {

@@ -85,12 +85,12 @@ impl PlannedChainChanges {
             && let Some(existing) = book.purposes.customers.owner_of(change.account)
         {
             let number = customer_id_of(change.account);
-            self.customers.entry(number).or_insert_with(|| existing.clone()).record_change(&change);
+            self.customers.entry(number).or_insert_with(|| existing.clone()).record_spending_change(&change);
         }
     }
 
     /// Makes a repayment from a sale, or its refund if negative, visible to later events of the chain.
-    pub(crate) fn repay_takings(&mut self, book: &Book, slot: AccountSlot, amount: Money) {
+    pub(crate) fn record_takings_repayment(&mut self, book: &Book, slot: AccountSlot, amount: Money) {
         let account = self.accounts.entry(slot).or_insert_with(|| *book.accounts.get(slot));
         BalanceEffect::Post.apply_to_debit_account(account, amount.or_zero().to_amount());
         BalanceEffect::Post.apply_to_credit_account(account, (-amount).or_zero().to_amount());
@@ -100,7 +100,7 @@ impl PlannedChainChanges {
     }
 
     /// Returns the net repayment of an account's takings loans in the chain, and whether it has a refund.
-    pub(crate) fn planned_takings(&self, slot: AccountSlot) -> (Money, bool) {
+    pub(crate) fn planned_takings_repayment(&self, slot: AccountSlot) -> (Money, bool) {
         self.takings.get(&slot).copied().unwrap_or_default()
     }
 
@@ -210,7 +210,7 @@ impl<'a> PlanningView<'a> {
         }
         match self.book.tail.find(id) {
             Some(record) => Some(record),
-            None => match self.book.pendings.get_unrecorded(id) {
+            None => match self.book.pendings.find_in_flight_payment(id) {
                 Some(outgoing) => Some(&outgoing.transfer),
                 None => self.prefetch.find_record(id),
             },
@@ -219,8 +219,8 @@ impl<'a> PlanningView<'a> {
 
     /// Returns the record that a post or void refers to. Like [`PlanningView::find_record`], but includes transfers that
     /// are pending or were pending when the command started, so that storage need not prefetch them.
-    pub(crate) fn reserved_record(&self, id: TransferId) -> Option<&'a Transfer> {
-        if let Some(open) = self.open_pending(id) {
+    pub(crate) fn find_reservation_record(&self, id: TransferId) -> Option<&'a Transfer> {
+        if let Some(open) = self.find_open_pending(id) {
             return Some(&open.transfer);
         }
         self.find_record(id)
@@ -229,7 +229,7 @@ impl<'a> PlanningView<'a> {
     }
 
     /// Returns the open pending transfer with this id.
-    pub(crate) fn open_pending(&self, id: TransferId) -> Option<&'a Pending> {
+    pub(crate) fn find_open_pending(&self, id: TransferId) -> Option<&'a Pending> {
         let Some(overlay) = self.overlay else { return self.book.pendings.get(id) };
         match overlay.pendings.get(&id) {
             Some(pending) => Some(pending),
@@ -240,7 +240,7 @@ impl<'a> PlanningView<'a> {
 
     /// Returns the state of the pending transfer with this id.
     pub(crate) fn pending_state(&self, id: TransferId) -> PendingState<'a> {
-        if let Some(pending) = self.open_pending(id) {
+        if let Some(pending) = self.find_open_pending(id) {
             return PendingState::Open(pending);
         }
         let in_chain = self.overlay.and_then(|overlay| overlay.resolutions.get(&id));

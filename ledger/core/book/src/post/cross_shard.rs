@@ -24,7 +24,7 @@ impl Book {
                 self.deposits.details.begin_payment_return(plan.record.id, paid_at.posted);
             }
         }
-        self.move_reserved(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
+        self.update_pending_balances(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
         self.pendings.open(plan.build_pending());
     }
 
@@ -41,30 +41,34 @@ impl Book {
             if is_customer_initiated { plan.spending } else { SpendingKind::Exempt(Timestamp::ZERO) };
         self.move_planned_funds(&TransferPlan { spending, ..*plan });
         if let Some(paid_at) = self.deposits.details.end_payment_return(id) {
-            self.restore_interest(plan, [self.deposits.index_of_account(plan.debit), None], paid_at);
+            self.restore_non_compounding_interest(
+                plan,
+                [self.deposits.index_of_account(plan.debit), None],
+                paid_at,
+            );
         }
         self.tail.push(&plan.record, [plan.debit, plan.credit]);
-        self.close_pending(id);
+        self.remove_open_pending(id);
     }
 
     /// Releases the reserved funds. The id is burned, and its marker stores the other shard's rejection
     /// reason.
     pub(super) fn release_outgoing(&mut self, plan: &TransferPlan) {
         self.record_outgoing_spending(plan);
-        self.move_reserved(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
-        self.close_pending(plan.record.id);
-        self.burn_with_reason(plan.record.id, plan.record.user_data_32);
+        self.update_pending_balances(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
+        self.remove_open_pending(plan.record.id);
+        self.burn_id_with_reason(plan.record.id, plan.record.user_data_32);
     }
 
     /// Drops an outgoing payment that has moved to another shard together with its payer, leaving no trace
     /// here. Called by the owner of the log, which knows about the move. A payment that already has a record
     /// is left unchanged.
     pub fn forget_sent(&mut self, id: TransferId) {
-        let Some(outgoing) = self.pendings.get_unrecorded(id).copied() else { return };
+        let Some(outgoing) = self.pendings.find_in_flight_payment(id).copied() else { return };
         let effect =
             BalanceEffect::Release { reserved: outgoing.transfer.amount, flags: TransferFlags::NONE };
-        self.move_reserved(effect, outgoing.transfer.amount, [outgoing.debit, outgoing.credit]);
-        self.close_pending(id);
+        self.update_pending_balances(effect, outgoing.transfer.amount, [outgoing.debit, outgoing.credit]);
+        self.remove_open_pending(id);
     }
 
     fn record_outgoing_spending(&mut self, plan: &TransferPlan) {
@@ -74,7 +78,12 @@ impl Book {
     }
 
     /// Changes only the pending balances, without writing to history.
-    fn move_reserved(&mut self, effect: BalanceEffect, amount: Amount, [debit, credit]: [AccountSlot; 2]) {
+    fn update_pending_balances(
+        &mut self,
+        effect: BalanceEffect,
+        amount: Amount,
+        [debit, credit]: [AccountSlot; 2],
+    ) {
         effect.apply_to_debit_account(self.accounts.table.get_mut(slot_to_index(debit)), amount);
         effect.apply_to_credit_account(self.accounts.table.get_mut(slot_to_index(credit)), amount);
     }

@@ -28,7 +28,7 @@ impl Book {
     /// Records a payment from or to a deposit that the bank did not originate. A payment to another customer
     /// is counted if the product charges for it.
     #[cold]
-    pub(crate) fn count_payment(&mut self, plan: &TransferPlan) {
+    pub(crate) fn record_deposit_payment(&mut self, plan: &TransferPlan) {
         let is_paid = match plan.effect {
             BalanceEffect::Post | BalanceEffect::Settle { .. } => !plan.record.amount.is_zero(),
             BalanceEffect::Reserve(_) | BalanceEffect::Release { .. } => false,
@@ -41,7 +41,9 @@ impl Book {
         let [debited_deposit, credited_deposit] = [plan.debit, plan.credit]
             .map(|slot| Some(slot).filter(is_deposit).and_then(|slot| self.deposits.index_of_account(slot)));
         let tracks_by_day = self.behaviour().tracks_paid_interest_by_day();
-        if let Some(index) = debited_deposit.filter(|index| tracks_by_day || self.deposits.is_term(*index)) {
+        if let Some(index) =
+            debited_deposit.filter(|index| tracks_by_day || self.deposits.is_term_deposit(*index))
+        {
             self.record_withdrawal(index, plan.record.amount);
         }
         // Between shards, the payment of a due receivable and the reversal of a payment do not carry a
@@ -51,8 +53,8 @@ impl Book {
             return;
         }
         if let SpendingKind::Reversal(paid_at) = plan.spending {
-            self.restore_interest(plan, [debited_deposit, credited_deposit], paid_at.posted);
-            return self.uncount_payment(plan, credited_deposit, paid_at.posted);
+            self.restore_non_compounding_interest(plan, [debited_deposit, credited_deposit], paid_at.posted);
+            return self.reverse_chargeable_payment(plan, credited_deposit, paid_at.posted);
         }
         let today = self.loans.today();
         for index in debited_deposit.into_iter().chain(credited_deposit) {
@@ -79,7 +81,7 @@ impl Book {
 
     /// Handles a reversed payment: the non-compounding interest that it withdrew becomes non-compounding
     /// interest again.
-    pub(super) fn restore_interest(
+    pub(super) fn restore_non_compounding_interest(
         &mut self,
         plan: &TransferPlan,
         [payee, payer]: [Option<u32>; 2],
@@ -97,7 +99,7 @@ impl Book {
 
     /// Handles a reversed payment: it is no longer chargeable, and any fee charged for it is refunded with
     /// the next charge.
-    fn uncount_payment(&mut self, plan: &TransferPlan, payer: Option<u32>, paid_at: Timestamp) {
+    fn reverse_chargeable_payment(&mut self, plan: &TransferPlan, payer: Option<u32>, paid_at: Timestamp) {
         let [payee_id, payer_id] = [plan.debit, plan.credit].map(|slot| self.accounts.get(slot).id);
         let is_counted = |index: &u32| {
             customer_id_of(payee_id) != customer_id_of(payer_id) && self.deposits.charges_for_payments(*index)

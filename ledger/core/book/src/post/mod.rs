@@ -8,7 +8,7 @@ use crate::account::AccountFlags;
 use crate::accounts::slot_to_index;
 use crate::book::Book;
 use crate::journal::NO_SLOT;
-use crate::loan::control::counterparty_control;
+use crate::loan::control::counterparty_product_and_role;
 use crate::loan::money::Money;
 use crate::pendings::Pending;
 use crate::plan::{AccountPlan, BalanceEffect, SpendingKind, TransferPlan};
@@ -32,7 +32,7 @@ impl Book {
             if self.behaviour().compares_opening_on_account_retry() {
                 self.accounts.mark_opening_limit(slot);
             }
-            self.record_limit(plan.account.id, plan.limit, plan.account.timestamp);
+            self.record_limit_change(plan.account.id, plan.limit, plan.account.timestamp);
         }
     }
 
@@ -62,7 +62,7 @@ impl Book {
             self.pendings.open(plan.build_pending());
         }
         if !record.ended_id().is_zero() {
-            self.end_pending(record.pending_id);
+            self.close_and_remember_pending(record.pending_id);
         }
     }
 
@@ -72,9 +72,9 @@ impl Book {
         self.post_transfer(plan);
         let Transfer { debit_account_id, credit_account_id, amount, .. } = plan.record;
         for (account, sign) in [(debit_account_id, 1), (credit_account_id, -1)] {
-            if counterparty_control(account).is_some() {
+            if counterparty_product_and_role(account).is_some() {
                 let amount = i128::try_from(amount.get()).unwrap_or(0).saturating_mul(sign);
-                self.loans.record_settlement(account, Money::new(amount));
+                self.loans.record_counterparty_payment(account, Money::new(amount));
             }
         }
     }
@@ -85,7 +85,7 @@ impl Book {
         let reserved = &pending.transfer;
         let effect = BalanceEffect::Release { reserved: reserved.amount, flags: reserved.flags };
         let slots = [pending.debit, pending.credit];
-        self.move_money(effect, reserved.amount, slots);
+        self.apply_effect_to_accounts(effect, reserved.amount, slots);
         let record = Transfer {
             debit_account_id: reserved.debit_account_id,
             credit_account_id: reserved.credit_account_id,
@@ -105,35 +105,35 @@ impl Book {
             self.record_spending(&TransferPlan { record, debit, credit, chain: now, effect, spending });
         }
         self.tail.push(&record, slots);
-        self.end_pending(reserved.id);
+        self.close_and_remember_pending(reserved.id);
     }
 
     /// Marks an id as permanently rejected.
     pub(crate) fn mark_id_permanently_rejected(&mut self, id: TransferId) {
-        self.burn_with_reason(id, 0);
+        self.burn_id_with_reason(id, 0);
     }
 
     /// Like [`Book::mark_id_permanently_rejected`], but stores the reason in `user_data_32`, because the source shard may request it
     /// again.
-    pub(crate) fn burn_leg(&mut self, id: TransferId, status: CreateTransferStatus) {
-        self.burn_with_reason(id, u32::from(status.number()));
+    pub(crate) fn burn_leg_id(&mut self, id: TransferId, status: CreateTransferStatus) {
+        self.burn_id_with_reason(id, u32::from(status.number()));
     }
 
     /// Burns an id with a numeric reason; zero means no reason.
-    fn burn_with_reason(&mut self, id: TransferId, reason: u32) {
-        self.tail.reserve_record();
+    fn burn_id_with_reason(&mut self, id: TransferId, reason: u32) {
+        self.tail.reserve_record_space();
         let record =
             Transfer { user_data_32: reason, ..burned_id_record(id, self.tail.last_transfer_timestamp()) };
         self.tail.push(&record, [NO_SLOT, NO_SLOT]);
     }
 
-    fn end_pending(&mut self, id: TransferId) {
-        let resolved = self.close_pending(id);
+    fn close_and_remember_pending(&mut self, id: TransferId) {
+        let resolved = self.remove_open_pending(id);
         self.ended_pendings.insert(id, resolved.transfer);
     }
 
     /// Removes a reservation from the open ones and discards how it was counted as spending.
-    fn close_pending(&mut self, id: TransferId) -> Pending {
+    fn remove_open_pending(&mut self, id: TransferId) -> Pending {
         if !self.purposes.spending_timestamps.is_empty() {
             self.purposes.spending_timestamps.remove(&id);
         }
@@ -146,9 +146,9 @@ impl Book {
     fn move_planned_funds(&mut self, plan: &TransferPlan) {
         let slots = [plan.debit, plan.credit];
         let needs_deposit_update = slots.iter().any(|slot| self.needs_deposit_update(*slot));
-        self.move_money(plan.effect, plan.record.amount, slots);
+        self.apply_effect_to_accounts(plan.effect, plan.record.amount, slots);
         if needs_deposit_update {
-            self.count_payment(plan);
+            self.record_deposit_payment(plan);
         }
     }
 
@@ -160,23 +160,28 @@ impl Book {
     }
 
     #[inline]
-    fn move_money(&mut self, effect: BalanceEffect, amount: Amount, [debit, credit]: [AccountSlot; 2]) {
+    fn apply_effect_to_accounts(
+        &mut self,
+        effect: BalanceEffect,
+        amount: Amount,
+        [debit, credit]: [AccountSlot; 2],
+    ) {
         for slot in [debit, credit] {
             if self.needs_deposit_update(slot) {
                 self.record_closing_balance(slot);
             }
         }
-        let chunk_marker = self.tail.reserve_record();
+        let chunk_marker = self.tail.reserve_record_space();
         let account = self.accounts.table.get_mut(slot_to_index(debit));
         if account.reserved != chunk_marker {
-            let opening = self.pendings.without_unrecorded(debit, account.balances());
+            let opening = self.pendings.to_journal_balances(debit, account.balances());
             self.tail.record_first_account_entry(debit, opening, account.reserved);
             account.reserved = chunk_marker;
         }
         effect.apply_to_debit_account(account, amount);
         let account = self.accounts.table.get_mut(slot_to_index(credit));
         if account.reserved != chunk_marker {
-            let opening = self.pendings.without_unrecorded(credit, account.balances());
+            let opening = self.pendings.to_journal_balances(credit, account.balances());
             self.tail.record_first_account_entry(credit, opening, account.reserved);
             account.reserved = chunk_marker;
         }

@@ -20,7 +20,7 @@ impl Book {
             self.purposes.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
         }
         self.purposes.remainders.remove(&plan.record.id);
-        let reserved = self.pendings.get(plan.resolved_id());
+        let reserved = self.pendings.get(plan.resolved_pending_id());
         let Some(change) = self.spending_change(plan, reserved) else { return };
         self.count_spending(&change);
     }

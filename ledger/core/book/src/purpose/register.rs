@@ -139,11 +139,11 @@ impl Purposes {
         change: impl FnOnce(&mut AccountRestrictions),
     ) -> bool {
         let restrictions = self.by_account.entry(slot).or_default();
-        if let Some(end) = remainder_date(restrictions) {
+        if let Some(end) = remainder_payment_date(restrictions) {
             self.remainder_dates.remove(&(end, slot));
         }
         change(restrictions);
-        if let Some(end) = remainder_date(restrictions) {
+        if let Some(end) = remainder_payment_date(restrictions) {
             self.remainder_dates.insert((end, slot));
         }
         let has_restrictions = !restrictions.is_empty();
@@ -194,13 +194,13 @@ impl Purposes {
             writer.u128(restrictions.spent_today);
             writer.optional(restrictions.day, FieldWriter::day);
         }
-        self.write_extension(&mut writer);
+        self.write_format_extension(&mut writer);
         writer.bytes
     }
 
     /// Writes the state that later releases added. Writes nothing if there is none, which matches the first
     /// releases' format.
-    fn write_extension(&self, writer: &mut FieldWriter) {
+    fn write_format_extension(&self, writer: &mut FieldWriter) {
         let has_rules_since =
             self.by_account.values().any(|restrictions| restrictions.since != Timestamp::ZERO);
         if self.spending_timestamps.is_empty()
@@ -225,7 +225,7 @@ impl Purposes {
         });
     }
 
-    fn read_extension(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
+    fn read_format_extension(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
         if reader.has_only_zeros() || !reader.flag()? {
             return Some(());
         }
@@ -261,7 +261,7 @@ impl Purposes {
                 let restrictions = read_restrictions(reader)?;
                 purposes.update_restrictions(slot, |empty| *empty = restrictions);
             }
-            purposes.read_extension(reader)?;
+            purposes.read_format_extension(reader)?;
             reader.has_only_zeros().then_some(purposes)
         };
         read(&mut reader).ok_or(RestoreError::SpendingRules)
@@ -273,7 +273,7 @@ impl Purposes {
     }
 }
 
-fn remainder_date(restrictions: &AccountRestrictions) -> Option<Day> {
+fn remainder_payment_date(restrictions: &AccountRestrictions) -> Option<Day> {
     let rule = restrictions.rule.as_ref().filter(|rule| rule.rest_to.is_some())?;
     let end = rule.until?.plus_days(1)?;
     // Nothing is spent after the rule ends, so a later date is that of the last transfer attempt.

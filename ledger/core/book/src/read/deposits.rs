@@ -35,14 +35,14 @@ impl Book {
         let (version, product) = newest.unwrap_or((record.version, agreed_product));
         let (opened_on, from, today) =
             (day_from_number(record.opened_on), day_from_number(record.from), self.loans.today());
-        let balances = self.deposit_balances(index);
+        let balances = self.earning_balance_history(index);
         let earning = balances.last().map_or(0, |(_, balance)| *balance);
         let is_open = record.is_open();
         let matures_on = self.deposits.maturity_date(index);
         let accrued = match matures_on {
             _ if !is_open => 0,
             Some(matures_on) => self.unposted_term_interest(index, matures_on.min(today), today),
-            None => self.earned_since(index, from, today, &balances),
+            None => self.interest_earned_between(index, from, today, &balances),
         };
         let wakes_on = Some(record.wakes_on).filter(|on| *on != NO_WAKE_DAY);
         Some(DepositView {
@@ -71,7 +71,7 @@ impl Book {
     fn unposted_term_interest(&self, index: u32, matures_on: Day, today: Day) -> i128 {
         let history = self.term_deposit_history(index, today);
         let terms = DepositTerms { term: Some(Term::MaturesOn(matures_on)), ..history.terms.clone() };
-        let lines = self.term_interest(&Deposit { terms, ..history }).unwrap_or_default();
+        let lines = self.calculate_term_deposit_postings(&Deposit { terms, ..history }).unwrap_or_default();
         let lines =
             lines.iter().filter(|line| matches!(line.what, PostingKind::Interest | PostingKind::TakenBack));
         let earned = lines.fold(0_i128, |sum, line| sum.saturating_add(line.signed()));
@@ -80,10 +80,10 @@ impl Book {
 
     /// Returns the interest that savings earned between two days, including completed periods that are not
     /// posted yet.
-    fn earned_since(&self, index: u32, from: Day, today: Day, balances: &[(Day, i128)]) -> i128 {
+    fn interest_earned_between(&self, index: u32, from: Day, today: Day, balances: &[(Day, i128)]) -> i128 {
         let (mut from, mut earned) = (from, 0_i128);
         while from < today {
-            let period = self.closing_period(index, from, today);
+            let period = self.next_period_to_settle_at_close(index, from, today);
             let charged = &mut OverdrawnDays::default();
             let due = self.interest_and_charges(index, &period, balances, charged).unwrap_or_default().0;
             earned = earned.saturating_add(due.total_interest());
@@ -117,13 +117,17 @@ impl Book {
     }
 
     /// Returns the calculator for open savings under the current behaviour version.
-    pub(crate) fn running_deposit<'a>(&self, terms: &'a DepositTerms, opened_on: Day) -> RunningDeposit<'a> {
+    pub(crate) fn savings_calculator<'a>(
+        &self,
+        terms: &'a DepositTerms,
+        opened_on: Day,
+    ) -> RunningDeposit<'a> {
         let has_lowest_half_months = !self.behaviour().deducts_withdrawals_from_half_months();
         RunningDeposit { terms, opened_on, has_lowest_half_months }
     }
 
     /// Returns the interest-earning balance from each day on.
-    pub(crate) fn deposit_balances(&self, index: u32) -> Vec<(Day, i128)> {
+    pub(crate) fn earning_balance_history(&self, index: u32) -> Vec<(Day, i128)> {
         let current = holder_balance(self.accounts.get(self.deposits.record(index).account));
         self.deposits.earning_balances_by_day(index, current)
     }
@@ -131,8 +135,8 @@ impl Book {
     /// Returns the balances before a day that earn interest at the agreed terms. An early withdrawal from a
     /// term deposit is settled separately, so the rest is calculated as if that amount had never been
     /// deposited.
-    pub(crate) fn accruing_balances(&self, index: u32, before: Day) -> Vec<(Day, i128)> {
-        let mut balances = self.deposit_balances(index);
+    pub(crate) fn balances_earning_agreed_interest(&self, index: u32, before: Day) -> Vec<(Day, i128)> {
+        let mut balances = self.earning_balance_history(index);
         balances.truncate(balances.partition_point(|(on, _)| *on < before));
         let terms = &self.deposits.product_version_at(self.deposits.record(index).version).terms;
         if terms.term.is_some() && terms.early.is_some() {

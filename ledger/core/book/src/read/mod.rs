@@ -6,7 +6,7 @@ mod deposits;
 mod receivables;
 
 use crate::account::{Account, Balances};
-use crate::accounts::{client_view, slot_to_index};
+use crate::accounts::{account_without_internal_fields, slot_to_index};
 use crate::book::Book;
 use crate::command::{AccountFilter, BalanceLine, OpenPending, QueryFilter};
 use crate::customer::Customer;
@@ -149,7 +149,7 @@ impl Book {
 
     /// Returns the account with this id, as a client sees it.
     pub fn account(&self, id: AccountId) -> Option<Account> {
-        self.accounts.slot_of(id).map(|slot| client_view(self.accounts.get(slot)))
+        self.accounts.slot_of(id).map(|slot| account_without_internal_fields(self.accounts.get(slot)))
     }
 
     /// Returns the account with this id and all its reservations, in one read.
@@ -161,7 +161,7 @@ impl Book {
             expires_at: pending.expires_at().unwrap_or(Timestamp::ZERO),
         };
         Some(Position {
-            account: client_view(self.accounts.get(slot)),
+            account: account_without_internal_fields(self.accounts.get(slot)),
             limit: self.accounts.limit(slot),
             pendings: self
                 .pendings
@@ -175,23 +175,32 @@ impl Book {
     /// Returns the accounts that match the filter, ordered by timestamp.
     pub fn query_accounts(&self, filter: &QueryFilter) -> Vec<Account> {
         let Some(range) = filter.range() else { return Vec::new() };
-        let slots = self.accounts.slot_at_timestamp(range.min)
-            ..self.accounts.slot_at_timestamp(Timestamp::new(range.max.get().saturating_add(1)));
+        let slots = self.accounts.first_slot_at_or_after(range.min)
+            ..self.accounts.first_slot_at_or_after(Timestamp::new(range.max.get().saturating_add(1)));
         let limit = usize::try_from(filter.limit).unwrap_or(usize::MAX);
         let account = |slot: usize| self.accounts.table.read(slot);
         let is_match =
             |slot: &usize| filter.matches_account(&account(*slot)) && self.accounts.serves(account(*slot).id);
         if filter.reversed {
-            slots.rev().filter(is_match).take(limit).map(|slot| client_view(&account(slot))).collect()
+            slots
+                .rev()
+                .filter(is_match)
+                .take(limit)
+                .map(|slot| account_without_internal_fields(&account(slot)))
+                .collect()
         } else {
-            slots.filter(is_match).take(limit).map(|slot| client_view(&account(slot))).collect()
+            slots
+                .filter(is_match)
+                .take(limit)
+                .map(|slot| account_without_internal_fields(&account(slot)))
+                .collect()
         }
     }
 
     /// Returns at most `filter.limit` matching transfers from the tail, ordered by timestamp.
     pub fn query_tail_transfers(&self, filter: &QueryFilter) -> Vec<Transfer> {
         let Some(range) = filter.range() else { return Vec::new() };
-        self.collect_tail(filter.reversed, filter.limit, |record| {
+        self.collect_matching_tail_records(filter.reversed, filter.limit, |record| {
             range.holds(record.timestamp) && filter.matches_transfer(record)
         })
     }
@@ -199,12 +208,12 @@ impl Book {
     /// Returns at most `filter.limit` matching transfers of one account from the tail, ordered by timestamp.
     pub fn tail_account_transfers(&self, filter: &AccountFilter) -> Vec<Transfer> {
         let Some(range) = filter.range() else { return Vec::new() };
-        self.collect_tail(filter.reversed, filter.limit, |record| {
+        self.collect_matching_tail_records(filter.reversed, filter.limit, |record| {
             range.holds(record.timestamp) && filter.matches(record)
         })
     }
 
-    fn collect_tail(
+    fn collect_matching_tail_records(
         &self,
         reversed: bool,
         limit: u32,

@@ -24,7 +24,7 @@ impl Book {
     }
 
     fn receivable_at(&self, index: u32) -> Option<ReceivableView> {
-        let claim = self.receivables.claim(index);
+        let claim = self.receivables.claim_at(index);
         self.accounts.slot_of(claim.debtor)?;
         let days_past_due = if claim.outstanding == 0 { 0 } else { self.days_past_due(claim.due_on) };
         let holdings = self.receivables.parts_of(index).map(|part| Holding {
@@ -80,9 +80,9 @@ impl Book {
     /// Returns the transfers for in-flight cross-shard payments, oldest first.
     pub fn receivable_payments(&self, limit: usize) -> Vec<Transfer> {
         let to_transfer = |assignment: Assignment| {
-            let claim = self.receivables.claim(assignment.claim);
+            let claim = self.receivables.claim_at(assignment.claim);
             self.accounts.slot_of(claim.debtor)?;
-            let payment = self.sale_payment(&assignment);
+            let payment = self.build_sale_payment(&assignment);
             let code = match assignment.kind() {
                 Some(Hand::Paid) => DUE_CODE,
                 Some(Hand::Returned) => RECOURSE_CODE,

@@ -88,7 +88,7 @@ pub(crate) fn earned_by(lines: &DiscountsByAccrualPeriod, day: i32) -> i128 {
 }
 
 impl FieldWriter {
-    pub(crate) fn discounts(&mut self, discounts: &BTreeMap<AccountId, EarnedDiscounts>) {
+    pub(crate) fn write_discounts(&mut self, discounts: &BTreeMap<AccountId, EarnedDiscounts>) {
         self.u32(u32::try_from(discounts.len()).unwrap_or(u32::MAX));
         for (holder, earned) in discounts {
             self.u128(holder.get());
@@ -105,7 +105,7 @@ impl FieldWriter {
 }
 
 impl FieldReader<'_> {
-    pub(crate) fn discounts(&mut self) -> Option<BTreeMap<AccountId, EarnedDiscounts>> {
+    pub(crate) fn read_discounts(&mut self) -> Option<BTreeMap<AccountId, EarnedDiscounts>> {
         let mut discounts = BTreeMap::new();
         for _ in 0..self.u32()? {
             let holder = AccountId::new(self.u128()?);

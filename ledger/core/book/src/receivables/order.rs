@@ -59,17 +59,17 @@ pub struct LateTerms {
 
 impl LateTerms {
     /// The denominator of penalty interest: one million times 360 days.
-    pub(crate) const RATE_DENOMINATOR: u128 = 360_000_000;
+    pub(crate) const PENALTY_RATE_DENOMINATOR: u128 = 360_000_000;
     /// The maximum penalty rate: 1,000 percent per year.
     pub const PENALTY_RATE_MAX: u32 = 10_000_000;
 
     /// Returns the penalty interest on an amount paid `days` days late, rounded half up to the minor unit.
     pub fn penalty(self, amount: u128, days: u32) -> u128 {
         let numerator = amount.saturating_mul(self.penalty_rate_numerator(days));
-        numerator.saturating_add(Self::RATE_DENOMINATOR / 2) / Self::RATE_DENOMINATOR
+        numerator.saturating_add(Self::PENALTY_RATE_DENOMINATOR / 2) / Self::PENALTY_RATE_DENOMINATOR
     }
 
-    /// Returns the penalty rate for `days` days, as a numerator over [`Self::RATE_DENOMINATOR`].
+    /// Returns the penalty rate for `days` days, as a numerator over [`Self::PENALTY_RATE_DENOMINATOR`].
     pub(crate) fn penalty_rate_numerator(self, days: u32) -> u128 {
         u128::from(self.penalty_rate).saturating_mul(u128::from(days))
     }
@@ -147,10 +147,10 @@ const TAG_CONFIRM_CLAIM: u8 = 1;
 const TAG_ASSIGN_CLAIM: u8 = 2;
 const TAG_SELL_CLAIM: u8 = 3;
 const TAG_SETTLE_ASSIGNMENT: u8 = 4;
-const CONFIRM_WITH_TERMS: u8 = 5;
+const TAG_CONFIRM_WITH_TERMS: u8 = 5;
 
 impl FieldWriter {
-    fn assignment(&mut self, assignment: &Passing) {
+    fn write_assignment(&mut self, assignment: &Passing) {
         self.u128(assignment.id);
         self.u128(assignment.from.get());
         self.u128(assignment.to.get());
@@ -159,12 +159,12 @@ impl FieldWriter {
         self.flag(assignment.is_elsewhere);
     }
 
-    pub(crate) fn receivable_order(&mut self, operation: &ReceivableOrder) {
+    pub(crate) fn write_receivable_order(&mut self, operation: &ReceivableOrder) {
         self.u128(operation.receivable_id);
         match &operation.act {
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late } => {
                 let has_terms = *late != LateTerms::default();
-                self.u8(if has_terms { CONFIRM_WITH_TERMS } else { TAG_CONFIRM_CLAIM });
+                self.u8(if has_terms { TAG_CONFIRM_WITH_TERMS } else { TAG_CONFIRM_CLAIM });
                 self.u128(supplier.get());
                 self.amount(*amount);
                 self.day(*due_on);
@@ -176,11 +176,11 @@ impl FieldWriter {
             }
             ReceivableAction::Pass(assignment) => {
                 self.u8(TAG_ASSIGN_CLAIM);
-                self.assignment(assignment);
+                self.write_assignment(assignment);
             }
             ReceivableAction::Sell { passing: assignment, price } => {
                 self.u8(TAG_SELL_CLAIM);
-                self.assignment(assignment);
+                self.write_assignment(assignment);
                 self.amount(*price);
             }
             ReceivableAction::Settle { id, is_paid } => {
@@ -193,7 +193,7 @@ impl FieldWriter {
 }
 
 impl FieldReader<'_> {
-    fn assignment(&mut self) -> Option<Passing> {
+    fn read_assignment(&mut self) -> Option<Passing> {
         Some(Passing {
             id: self.u128()?,
             from: AccountId::new(self.u128()?),
@@ -204,10 +204,10 @@ impl FieldReader<'_> {
         })
     }
 
-    pub(crate) fn receivable(&mut self) -> Option<ReceivableOrder> {
+    pub(crate) fn read_receivable_order(&mut self) -> Option<ReceivableOrder> {
         let receivable_id = self.u128()?;
         let action = match self.u8()? {
-            kind @ (TAG_CONFIRM_CLAIM | CONFIRM_WITH_TERMS) => ReceivableAction::Confirm {
+            kind @ (TAG_CONFIRM_CLAIM | TAG_CONFIRM_WITH_TERMS) => ReceivableAction::Confirm {
                 supplier: AccountId::new(self.u128()?),
                 amount: self.amount()?,
                 due_on: self.day()?,
@@ -218,8 +218,10 @@ impl FieldReader<'_> {
                     LateTerms { penalty_rate: self.u32()?, product_id: self.u128()? }
                 },
             },
-            TAG_ASSIGN_CLAIM => ReceivableAction::Pass(self.assignment()?),
-            TAG_SELL_CLAIM => ReceivableAction::Sell { passing: self.assignment()?, price: self.amount()? },
+            TAG_ASSIGN_CLAIM => ReceivableAction::Pass(self.read_assignment()?),
+            TAG_SELL_CLAIM => {
+                ReceivableAction::Sell { passing: self.read_assignment()?, price: self.amount()? }
+            }
             TAG_SETTLE_ASSIGNMENT => ReceivableAction::Settle { id: self.u128()?, is_paid: self.flag()? },
             _ => return None,
         };

@@ -7,7 +7,7 @@
 use super::back_links::BackLinks;
 use super::discounts::EarnedDiscounts;
 use super::tables::{
-    Assignment, AssignmentTable, BOUGHT_BY_BANK, Claim, ClaimPart, ClaimPartTable, ClaimTable,
+    Assignment, AssignmentTable, Claim, ClaimPart, ClaimPartTable, ClaimTable, FLAG_BOUGHT_BY_BANK,
     FLAG_CANCELS_DISCOUNT, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, INDEX_BY_ACCOUNT, INDEX_BY_ID,
     LiableAssignor, LiableAssignorTable, NO_WAKE_DAY,
 };
@@ -80,7 +80,7 @@ pub(super) fn to_u32(position: usize) -> u32 {
 }
 
 /// Converts the slots that a stored index returned.
-fn stored_slots(slots: Vec<u64>) -> impl Iterator<Item = u32> {
+fn slots_to_u32(slots: Vec<u64>) -> impl Iterator<Item = u32> {
     slots.into_iter().filter_map(|slot| u32::try_from(slot).ok())
 }
 
@@ -93,31 +93,31 @@ impl Receivables {
         self.by_id
             .get(&id)
             .copied()
-            .or_else(|| stored_slots(self.claims.ids[INDEX_BY_ID].find_slots(id)).max())
+            .or_else(|| slots_to_u32(self.claims.ids[INDEX_BY_ID].find_slots(id)).max())
     }
 
     /// Returns the debtor of a claim, even if another shard serves the debtor's account.
     pub fn debtor_of(&self, id: u128) -> Option<AccountId> {
-        self.find_claim_index(id).map(|index| self.claim(index).debtor)
+        self.find_claim_index(id).map(|index| self.claim_at(index).debtor)
     }
 
     /// Returns the id of the claim at a position in order of confirmation, even if another shard serves it.
-    pub fn id_at(&self, position: usize) -> Option<u128> {
+    pub fn claim_id_at(&self, position: usize) -> Option<u128> {
         (position < self.claims.len()).then(|| self.claims.read(position).id)
     }
 
-    pub(crate) fn claim(&self, index: u32) -> Cow<'_, Claim> {
+    pub(crate) fn claim_at(&self, index: u32) -> Cow<'_, Claim> {
         self.claims.get(to_usize(index))
     }
 
     pub(crate) fn find_assignment(&self, id: u128) -> Option<(u32, Assignment)> {
         let recent = self.assignments_by_id.get(&id).copied();
         let index =
-            recent.or_else(|| stored_slots(self.assignments.ids[INDEX_BY_ID].find_slots(id)).max())?;
-        Some((index, *self.assignment(index)))
+            recent.or_else(|| slots_to_u32(self.assignments.ids[INDEX_BY_ID].find_slots(id)).max())?;
+        Some((index, *self.assignment_at(index)))
     }
 
-    pub(crate) fn assignment(&self, index: u32) -> Cow<'_, Assignment> {
+    pub(crate) fn assignment_at(&self, index: u32) -> Cow<'_, Assignment> {
         self.assignments.get(to_usize(index))
     }
 
@@ -134,7 +134,7 @@ impl Receivables {
     }
 
     /// Returns the guarantors of a part that passes to `holder`, who cannot have recourse against themselves.
-    pub(crate) fn guarantors_excluding(&self, holder: AccountId, mut guarantor: u32) -> u32 {
+    pub(crate) fn skip_holder_as_guarantor(&self, holder: AccountId, mut guarantor: u32) -> u32 {
         while self.guarantors_of(guarantor).next() == Some(holder) {
             guarantor = self.previous_guarantor(guarantor);
         }
@@ -157,20 +157,22 @@ impl Receivables {
     /// Returns the parts of a claim, oldest first.
     pub(crate) fn parts_of(&self, index: u32) -> impl Iterator<Item = &ClaimPart> + '_ {
         let of = |number: u32| number.checked_sub(1).map(|position| self.parts.get(to_usize(position)));
-        core::iter::successors(of(self.claim(index).first_part), move |part| of(part.next))
+        core::iter::successors(of(self.claim_at(index).first_part), move |part| of(part.next))
     }
 
     /// Returns the assignments of a claim, oldest first.
     pub(crate) fn assignments_of(&self, index: u32) -> impl Iterator<Item = Assignment> + '_ {
-        let of = |number: u32| number.checked_sub(1).map(|position| *self.assignment(position));
-        core::iter::successors(of(self.claim(index).first_assignment), move |assignment| of(assignment.next))
+        let of = |number: u32| number.checked_sub(1).map(|position| *self.assignment_at(position));
+        core::iter::successors(of(self.claim_at(index).first_assignment), move |assignment| {
+            of(assignment.next)
+        })
     }
 
     /// Returns the claims that an account owes or has held a part of, in order of confirmation.
     pub(crate) fn claims_of(&self, account: AccountId) -> impl Iterator<Item = u32> + use<> {
         let recent = self.by_account.range((account, 0)..=(account, u32::MAX)).map(|(_, index)| *index);
         let all: BTreeSet<u32> =
-            stored_slots(self.claims.ids[INDEX_BY_ACCOUNT].find_slots(account.get())).chain(recent).collect();
+            slots_to_u32(self.claims.ids[INDEX_BY_ACCOUNT].find_slots(account.get())).chain(recent).collect();
         all.into_iter()
     }
 
@@ -181,7 +183,7 @@ impl Receivables {
     }
 
     fn index_claim(&mut self, index: u32) {
-        let Claim { id, debtor, wakes_on, .. } = *self.claim(index);
+        let Claim { id, debtor, wakes_on, .. } = *self.claim_at(index);
         if to_usize(index) >= self.claims.indexed {
             self.by_id.insert(id, index);
             self.by_account.insert((debtor, index));
@@ -195,7 +197,7 @@ impl Receivables {
     pub(crate) fn record_assignment(&mut self, assignment: Assignment) -> u32 {
         let index = to_u32(self.assignments.push(assignment));
         let link = index.saturating_add(1);
-        let claim = *self.claim(assignment.claim);
+        let claim = *self.claim_at(assignment.claim);
         match claim.last_assignment.checked_sub(1) {
             Some(last) => self.assignments.get_mut(to_usize(last)).next = link,
             None => self.claims.get_mut(to_usize(assignment.claim)).first_assignment = link,
@@ -206,7 +208,7 @@ impl Receivables {
     }
 
     fn index_assignment(&mut self, index: u32) {
-        let assignment = *self.assignment(index);
+        let assignment = *self.assignment_at(index);
         if assignment.has_state_flag(FLAG_PAYMENT_IN_FLIGHT) {
             self.in_flight.insert(index);
         }
@@ -214,7 +216,7 @@ impl Receivables {
             return;
         }
         // A claim's first assignment has the claim's id rather than an id of its own.
-        if self.claim(assignment.claim).first_assignment == index.saturating_add(1) {
+        if self.claim_at(assignment.claim).first_assignment == index.saturating_add(1) {
             self.by_account.insert((assignment.from, assignment.claim));
         } else {
             self.assignments_by_id.insert(assignment.id, index);
@@ -234,7 +236,7 @@ impl Receivables {
 
     /// Marks a part as bought by the bank, so that the discount is income.
     pub(crate) fn mark_bought_by_bank(&mut self, index: u32) {
-        self.assignments.get_mut(to_usize(index)).state |= BOUGHT_BY_BANK;
+        self.assignments.get_mut(to_usize(index)).state |= FLAG_BOUGHT_BY_BANK;
     }
 
     /// Marks an assignment as the reversal of a sale to the bank.
@@ -243,7 +245,7 @@ impl Receivables {
     }
 
     /// Records that a cross-shard payment was delivered or rejected.
-    pub(crate) fn complete_payment(&mut self, index: u32, is_paid: bool) {
+    pub(crate) fn record_payment_outcome(&mut self, index: u32, is_paid: bool) {
         self.in_flight.remove(&index);
         let assignment = self.assignments.get_mut(to_usize(index));
         assignment.state &= !FLAG_PAYMENT_IN_FLIGHT;
@@ -259,7 +261,7 @@ impl Receivables {
 
     /// Returns the assignments whose payment is in flight, oldest first.
     pub(crate) fn in_flight_assignments(&self) -> impl Iterator<Item = Assignment> + '_ {
-        self.in_flight.iter().map(|index| *self.assignment(*index))
+        self.in_flight.iter().map(|index| *self.assignment_at(*index))
     }
 
     /// Returns the amount of a claim that an account holds, excluding reserved parts.
@@ -373,17 +375,17 @@ impl Receivables {
     }
 
     /// Returns the first day at the start of which a claim is due for payment.
-    pub(crate) fn first_wake(&self) -> Option<Day> {
+    pub(crate) fn earliest_claim_payment_date(&self) -> Option<Day> {
         self.wakes.first().map(|(on, _)| day_from_number(*on))
     }
 
     /// Returns the first claim that is due for payment by the given day.
-    pub(crate) fn next_due(&self, by: Day) -> Option<u32> {
+    pub(crate) fn next_due_claim(&self, by: Day) -> Option<u32> {
         self.wakes.first().filter(|(on, _)| *on <= by.number()).map(|(_, index)| *index)
     }
 
     pub(crate) fn set_wake_day(&mut self, index: u32, on: Option<Day>) {
-        let before = self.claim(index).wakes_on;
+        let before = self.claim_at(index).wakes_on;
         self.wakes.remove(&(before, index));
         let on = on.map_or(NO_WAKE_DAY, Day::number);
         self.claims.get_mut(to_usize(index)).wakes_on = on;
@@ -396,7 +398,7 @@ impl Receivables {
     pub fn violated_invariants(&self) -> Vec<String> {
         let mut errors = Vec::new();
         for index in 0..to_u32(self.claims.len()) {
-            let claim = self.claim(index);
+            let claim = self.claim_at(index);
             let (count, sum) = self.parts_of(index).fold((0_u32, 0_u128), |(count, sum), part| {
                 (count.saturating_add(1), sum.saturating_add(part.amount))
             });
@@ -417,19 +419,19 @@ impl Receivables {
         self.guarantors.freeze();
     }
 
-    pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
+    pub(crate) fn take_frozen_pages(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
         let to_page = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
         let remaining = |pages: &Vec<TablePage>| pages_max.saturating_sub(pages.len());
-        self.claims.take_frozen(Table::Claims, pages_max, pages);
+        self.claims.take_frozen_pages(Table::Claims, pages_max, pages);
         pages.extend(self.parts.take_frozen(remaining(pages)).into_iter().map(to_page(Table::ClaimParts)));
-        self.assignments.take_frozen(Table::Handovers, pages_max, pages);
+        self.assignments.take_frozen_pages(Table::Handovers, pages_max, pages);
         pages.extend(self.guarantors.take_frozen(remaining(pages)).into_iter().map(to_page(Table::Backers)));
     }
 
-    pub(crate) fn has_frozen(&self) -> bool {
-        self.claims.has_frozen()
+    pub(crate) fn has_frozen_pages(&self) -> bool {
+        self.claims.has_frozen_pages()
             || self.parts.has_frozen()
-            || self.assignments.has_frozen()
+            || self.assignments.has_frozen_pages()
             || self.guarantors.has_frozen()
     }
 
@@ -442,7 +444,7 @@ impl Receivables {
                     .map(to_u32);
             lengths.into_iter().chain([self.free]).for_each(|number| writer.u32(number));
             if !self.discounts.is_empty() {
-                writer.discounts(&self.discounts);
+                writer.write_discounts(&self.discounts);
             }
         }
         writer.bytes
@@ -466,7 +468,7 @@ impl Receivables {
                 *length = reader.u32()?;
             }
             if !reader.has_only_zeros() {
-                receivables.discounts = reader.discounts()?;
+                receivables.discounts = reader.read_discounts()?;
             }
         }
         let [claims, parts, assignments, guarantors, free] = lengths;
@@ -489,7 +491,7 @@ impl Receivables {
             receivables.index_assignment(index);
         }
         for index in claims {
-            let mut next = receivables.claim(index).first_part;
+            let mut next = receivables.claim_at(index).first_part;
             while let Some(position) = next.checked_sub(1) {
                 next = receivables.parts.get(to_usize(position)).next;
                 receivables.index_part(index, position);
@@ -527,15 +529,15 @@ impl Receivables {
             && guarantors_valid
             && parts_valid
             && free <= parts
-            && self.lists_terminate(parts)
+            && self.part_lists_terminate(parts)
     }
 
     /// Returns whether the claims' lists together contain no more parts than exist.
-    fn lists_terminate(&self, parts: u32) -> bool {
+    fn part_lists_terminate(&self, parts: u32) -> bool {
         let mut remaining = to_usize(parts);
         self.claims.resident_records().map(|(index, _)| to_u32(index)).all(|index| {
             let count = self.parts_of(index).take(remaining.saturating_add(1)).count();
-            let is_valid = count <= remaining && count == to_usize(self.claim(index).parts);
+            let is_valid = count <= remaining && count == to_usize(self.claim_at(index).parts);
             remaining = remaining.saturating_sub(count);
             is_valid
         })
@@ -543,11 +545,11 @@ impl Receivables {
 
     /// Passes the complete receivables state to a callback as bytes. Equal books produce equal bytes.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.feed_under(Behaviour::FIRST, sink);
+        self.feed_digest_with_behaviour(Behaviour::FIRST, sink);
     }
 
     /// Like [`Receivables::feed`], in the form of a behaviour version. From version 6 on, retired pages are not read.
-    pub fn feed_under(&self, behaviour: Behaviour, sink: &mut dyn FnMut(&[u8])) {
+    pub fn feed_digest_with_behaviour(&self, behaviour: Behaviour, sink: &mut dyn FnMut(&[u8])) {
         if self.claims.is_empty() {
             return;
         }

@@ -5,12 +5,12 @@ use super::order::Passing;
 use super::register::Receivables;
 use super::tables::{Assignment, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, Hand};
 use crate::quantity::{Amount, TransferId};
-use crate::reversal::attempts_before;
+use crate::reversal::rejected_attempts_before;
 
 impl Receivables {
     /// Returns the payment of the sale that another sale reverses, and the number of earlier reversal
     /// attempts that were rejected.
-    pub(crate) fn reversed_sale(&self, reversal: &Assignment) -> Option<(TransferId, u64)> {
+    pub(crate) fn find_reversed_sale_payment(&self, reversal: &Assignment) -> Option<(TransferId, u64)> {
         let is_opposite = |sale: &Assignment| {
             let is_done =
                 !sale.has_state_flag(FLAG_PAYMENT_REJECTED) && !sale.has_state_flag(FLAG_PAYMENT_IN_FLIGHT);
@@ -22,7 +22,7 @@ impl Receivables {
         };
         self.assignments_of(reversal.claim).filter(is_opposite).find_map(|sale| {
             let payment = TransferId::new(sale.id);
-            Some((payment, attempts_before(TransferId::new(reversal.id), payment)?))
+            Some((payment, rejected_attempts_before(TransferId::new(reversal.id), payment)?))
         })
     }
 }

@@ -20,7 +20,7 @@ pub(crate) const FLAG_PAYMENT_IN_FLIGHT: u16 = 2;
 /// The assignment's payment was rejected, so nothing was assigned.
 pub(crate) const FLAG_PAYMENT_REJECTED: u16 = 4;
 /// The bank bought the part. The discount is income over the part's remaining term.
-pub(crate) const BOUGHT_BY_BANK: u16 = 8;
+pub(crate) const FLAG_BOUGHT_BY_BANK: u16 = 8;
 /// The cross-shard payment carries the assignment's day as its value date.
 pub(crate) const FLAG_VALUE_DATED: u16 = 16;
 /// The assignment reverses a sale to the bank, and cancels that sale's discount.
@@ -120,7 +120,7 @@ pub(crate) struct Assignment {
     pub(crate) next: u32,
     pub(crate) on: i32,
     pub(crate) kind: u16,
-    /// [`FLAG_WITH_RECOURSE`], [`FLAG_PAYMENT_IN_FLIGHT`], [`FLAG_PAYMENT_REJECTED`], [`BOUGHT_BY_BANK`], [`FLAG_VALUE_DATED`], [`FLAG_CANCELS_DISCOUNT`].
+    /// [`FLAG_WITH_RECOURSE`], [`FLAG_PAYMENT_IN_FLIGHT`], [`FLAG_PAYMENT_REJECTED`], [`FLAG_BOUGHT_BY_BANK`], [`FLAG_VALUE_DATED`], [`FLAG_CANCELS_DISCOUNT`].
     pub(crate) state: u16,
 }
 

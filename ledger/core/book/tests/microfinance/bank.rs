@@ -6,7 +6,7 @@ use fen_book::loan::classes::Classes;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::product::Product;
-use fen_book::microfinance::view::TakingsSummary;
+use fen_book::microfinance::view::TakingsLoanSummary;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
 use fen_book::reversal::further_reversal_id;
 use fen_book::{
@@ -171,7 +171,7 @@ impl Bank {
         -self.balance(control_account(PRODUCT, role).get())
     }
 
-    pub(super) fn loan(&self, id: u128) -> TakingsSummary {
+    pub(super) fn loan(&self, id: u128) -> TakingsLoanSummary {
         self.book.takings_loans().find(|loan| loan.id == id).unwrap()
     }
 

@@ -6,7 +6,7 @@
 use super::bank::{Bank, PRODUCT};
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
-use fen_book::microfinance::view::TakingsSummary;
+use fen_book::microfinance::view::TakingsLoanSummary;
 
 /// The kind of a step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -17,18 +17,18 @@ pub(super) enum StepKind {
 }
 
 /// Returns the fee that was agreed.
-fn fee(loan: &TakingsSummary) -> Money {
+fn fee(loan: &TakingsLoanSummary) -> Money {
     loan.owed + loan.repaid - loan.amount
 }
 
 /// Returns the repayments that did not reduce the principal or recover a loss.
-fn fee_earned(loan: &TakingsSummary) -> Money {
+fn fee_earned(loan: &TakingsLoanSummary) -> Money {
     loan.lost_principal.unwrap_or(loan.principal) + loan.repaid - loan.recovered - loan.amount
 }
 
 /// Checks all loans after a step, given the loans before it.
-pub(super) fn check_step(bank: &Bank, before: &[TakingsSummary], step: StepKind) {
-    let after: Vec<TakingsSummary> = bank.book.takings_loans().collect();
+pub(super) fn check_step(bank: &Bank, before: &[TakingsLoanSummary], step: StepKind) {
+    let after: Vec<TakingsLoanSummary> = bank.book.takings_loans().collect();
     views_agree_with_ledger(bank, &after);
     for loan in &after {
         fee_is_charged_once(loan);
@@ -45,8 +45,8 @@ pub(super) fn check_step(bank: &Bank, before: &[TakingsSummary], step: StepKind)
     }
 }
 
-fn views_agree_with_ledger(bank: &Bank, loans: &[TakingsSummary]) {
-    let sum = |amount: fn(&TakingsSummary) -> Money| loans.iter().map(amount).sum::<Money>().get();
+fn views_agree_with_ledger(bank: &Bank, loans: &[TakingsLoanSummary]) {
+    let sum = |amount: fn(&TakingsLoanSummary) -> Money| loans.iter().map(amount).sum::<Money>().get();
     let shown = [
         sum(|loan| loan.principal),
         -sum(fee_earned),
@@ -58,7 +58,7 @@ fn views_agree_with_ledger(bank: &Bank, loans: &[TakingsSummary]) {
 }
 
 /// Only a reversal takes a repayment back, so a settled loan stays settled, and only time creates arrears.
-fn past_is_fixed(before: &TakingsSummary, after: &TakingsSummary, step: StepKind) {
+fn past_is_fixed(before: &TakingsLoanSummary, after: &TakingsLoanSummary, step: StepKind) {
     if step != StepKind::Reversal {
         assert!(after.owed <= before.owed, "L1: {before:?} became {after:?}");
         assert!(fee_earned(after) >= fee_earned(before), "L2: {before:?} became {after:?}");
@@ -68,19 +68,19 @@ fn past_is_fixed(before: &TakingsSummary, after: &TakingsSummary, step: StepKind
     }
 }
 
-fn fee_is_charged_once(loan: &TakingsSummary) {
+fn fee_is_charged_once(loan: &TakingsLoanSummary) {
     assert!((Money::ZERO..=fee(loan)).contains(&fee_earned(loan)), "L3: {loan:?}");
     if loan.owed.is_zero() {
         assert!(loan.principal.is_zero() && loan.overdue.is_zero(), "L3: {loan:?}");
     }
 }
 
-fn no_income_without_cause(before: &TakingsSummary, after: &TakingsSummary) {
+fn no_income_without_cause(before: &TakingsLoanSummary, after: &TakingsLoanSummary) {
     let paid = if before.lost_principal.is_some() { Money::ZERO } else { after.repaid - before.repaid };
     assert!(fee_earned(after) - fee_earned(before) <= paid.or_zero(), "L4: {before:?} became {after:?}");
 }
 
-fn only_repayment_cures(before: &TakingsSummary, after: &TakingsSummary) {
+fn only_repayment_cures(before: &TakingsLoanSummary, after: &TakingsLoanSummary) {
     if after.repaid <= before.repaid {
         assert!(
             after.class >= before.class && after.stage >= before.stage,
@@ -89,15 +89,15 @@ fn only_repayment_cures(before: &TakingsSummary, after: &TakingsSummary) {
     }
 }
 
-fn new_loan_is_allowed(bank: &Bank, before: &[TakingsSummary], loan: &TakingsSummary) {
+fn new_loan_is_allowed(bank: &Bank, before: &[TakingsLoanSummary], loan: &TakingsLoanSummary) {
     let is_refinanced =
-        |earlier: &TakingsSummary| earlier.account_id == loan.account_id && earlier.owed.is_positive();
+        |earlier: &TakingsLoanSummary| earlier.account_id == loan.account_id && earlier.owed.is_positive();
     assert!(!before.iter().any(is_refinanced), "L5: {loan:?}");
     let band = bank.book.loans().product(PRODUCT).unwrap().amount;
     assert!(!band.is_below(loan.amount) && !band.is_above(loan.amount), "L6: {loan:?}");
 }
 
-fn write_off_takes_what_is_owed(bank: &Bank, before: &TakingsSummary, after: &TakingsSummary) {
+fn write_off_takes_what_is_owed(bank: &Bank, before: &TakingsLoanSummary, after: &TakingsLoanSummary) {
     if before.lost_principal.is_some() || after.lost_principal.is_none() {
         return;
     }

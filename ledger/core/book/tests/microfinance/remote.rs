@@ -72,7 +72,7 @@ impl ShardedTestBooks {
         };
         for inquiry in self.replies(&order) {
             for reply in self.replies(&inquiry) {
-                if let Some(status) = reply.act.microfinance().unwrap().message().unwrap().rejection() {
+                if let Some(status) = reply.act.as_microfinance().unwrap().message().unwrap().rejection() {
                     return status.name();
                 }
                 self.apply(&reply);

@@ -85,8 +85,12 @@ impl PlainAndPackedBanks {
             bank.book.split_loans(moving, side);
             bank.book.serve(served, served);
         }
-        self.packed.book.pack_unserved();
-        assert_ne!(self.packed.book.record_bytes(), self.plain.book.record_bytes(), "something is packed");
+        self.packed.book.pack_unserved_customers();
+        assert_ne!(
+            self.packed.book.allocated_record_bytes(),
+            self.plain.book.allocated_record_bytes(),
+            "something is packed"
+        );
     }
 }
 

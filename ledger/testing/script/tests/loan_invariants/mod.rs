@@ -84,7 +84,7 @@ impl CheckedLoan {
 
     fn wait(&mut self, days: i64) {
         let (book, start) = (&self.scenario.book, self.scenario.today);
-        let quote = book.loans().quote(LOAN, start.plus_days(days), book.accounts());
+        let quote = book.loans().quote_payoff(LOAN, start.plus_days(days), book.accounts());
         let paid = self.state.view.paid.total() + self.state.view.overpaid;
         self.scenario.wait(days);
         self.check(None);

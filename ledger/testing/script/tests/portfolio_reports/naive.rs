@@ -3,7 +3,7 @@
 use fen_book::Book;
 use fen_book::loan::row::RowKind;
 use fen_book::loan::view::{LoanState, LoanView};
-use fen_book::microfinance::view::TakingsSummary;
+use fen_book::microfinance::view::TakingsLoanSummary;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -96,7 +96,7 @@ fn of_view(view: &LoanView, first_drawn_on: Day, sold_on: Option<Day>) -> MonthE
     }
 }
 
-fn of_takings(loan: &TakingsSummary) -> MonthEndLoan {
+fn of_takings(loan: &TakingsLoanSummary) -> MonthEndLoan {
     MonthEndLoan {
         product: loan.product_id,
         state: if loan.owed.is_zero() { "repaid" } else { bucket(loan.days_past_due) },
@@ -122,7 +122,8 @@ pub(super) struct ExpectedLoan {
 pub(super) type Snapshot = BTreeMap<u128, MonthEndLoan>;
 
 pub(super) fn capture(book: &Book, known: &BTreeMap<u128, ExpectedLoan>) -> Snapshot {
-    let takings: BTreeMap<u128, TakingsSummary> = book.takings_loans().map(|loan| (loan.id, loan)).collect();
+    let takings: BTreeMap<u128, TakingsLoanSummary> =
+        book.takings_loans().map(|loan| (loan.id, loan)).collect();
     let capture = |(id, known): (&u128, &ExpectedLoan)| {
         let loan = match book.loans().view(*id, book.accounts()) {
             Some(view) => of_view(&view, known.drawn_on, known.sold_on),

@@ -28,7 +28,7 @@ pub(super) fn render_order_form(
     html! {
         p { "Paid in " (engine.rules.profile.currency) " through " (engine.rules.profile.name) "." }
         form.order method="post" action="/new" {
-            input type="hidden" name="key" value=(caller.form_key());
+            input type="hidden" name="key" value=(caller.csrf_token());
             input type="hidden" name="id" value=[fields.get("id")];
             @for (name, label, is_required) in ORDER_FIELDS {
                 label { (label) input name=(name) value=[fields.get(name)] required[is_required]; }
@@ -38,7 +38,7 @@ pub(super) fn render_order_form(
     }
 }
 
-pub(super) fn read_order(fields: &FormFields) -> OrderRequest {
+pub(super) fn parse_order_form(fields: &FormFields) -> OrderRequest {
     let field = |name: &str| fields.get(name).map(|value| value.trim().to_owned());
     let party = |role: &str| {
         let [name, account, bank] =
@@ -57,7 +57,7 @@ pub(super) fn read_order(fields: &FormFields) -> OrderRequest {
     }
 }
 
-fn select_field(label: &str, name: &str, options: &[(&str, &str)]) -> Markup {
+fn render_select_field(label: &str, name: &str, options: &[(&str, &str)]) -> Markup {
     html! {
         label { (label) select name=(name) required {
             option value="" { "Choose" }
@@ -66,14 +66,15 @@ fn select_field(label: &str, name: &str, options: &[(&str, &str)]) -> Markup {
     }
 }
 
-fn text_field(label: &str, name: &str) -> Markup {
+fn render_text_field(label: &str, name: &str) -> Markup {
     html! { label { (label) input name=(name); } }
 }
 
 pub(super) fn render_operation_forms(caller: &ApiCaller<'_>, payment: &PaymentRecord) -> Markup {
     let (state, follow_up) = (payment.state, &payment.follow_up);
-    let is_unreturned = state.has_moved() && follow_up.returned_by.is_none();
-    let (is_incoming, is_recalled) = (payment.kind == PaymentKind::Incoming, payment.open_recall().is_some());
+    let is_unreturned = state.is_posted_to_settlement() && follow_up.returned_by.is_none();
+    let (is_incoming, is_recalled) =
+        (payment.kind == PaymentKind::Incoming, payment.unresolved_recall().is_some());
     let mut forms: Vec<(&str, &str, Markup)> = Vec::new();
     if state.phase == PaymentPhase::Held {
         if follow_up.approved_by.is_none() && payment.ordered_by.as_deref() != Some(caller.name()) {
@@ -82,15 +83,16 @@ pub(super) fn render_operation_forms(caller: &ApiCaller<'_>, payment: &PaymentRe
         forms.push(("cancel", "Cancel the payment", html! {}));
     }
     if state.is_in_doubt() {
-        let outcome = select_field("Outcome", "outcome", &[("settled", "Settled"), ("rejected", "Rejected")]);
-        let fields = html! { (outcome) (text_field("Evidence from the clearing house", "evidence")) };
+        let outcome =
+            render_select_field("Outcome", "outcome", &[("settled", "Settled"), ("rejected", "Rejected")]);
+        let fields = html! { (outcome) (render_text_field("Evidence from the clearing house", "evidence")) };
         forms.push(("resolve", if follow_up.proposal.is_some() { "Confirm" } else { "Propose" }, fields));
     }
     if payment.is_in_suspense() && is_unreturned {
         forms.push((
             "assign",
             "Assign",
-            html! { (text_field("Account", "account")) (text_field("or loan", "loan")) },
+            html! { (render_text_field("Account", "account")) (render_text_field("or loan", "loan")) },
         ));
     }
     if is_incoming && is_unreturned && is_recalled {
@@ -101,7 +103,7 @@ pub(super) fn render_operation_forms(caller: &ApiCaller<'_>, payment: &PaymentRe
             ("LEGL", "Legal reasons"),
         ];
         forms.push(("accept-recall", "Accept the recall and return the money", html! {}));
-        forms.push(("reject-recall", "Reject the recall", select_field("Reason", "reason", &reasons)));
+        forms.push(("reject-recall", "Reject the recall", render_select_field("Reason", "reason", &reasons)));
     } else if is_incoming && is_unreturned {
         let reasons = [
             ("MS02", "The payee refuses it"),
@@ -110,7 +112,7 @@ pub(super) fn render_operation_forms(caller: &ApiCaller<'_>, payment: &PaymentRe
             ("AM05", "Duplicate"),
             ("RR04", "Regulatory reasons"),
         ];
-        forms.push(("return", "Return the money", select_field("Reason", "reason", &reasons)));
+        forms.push(("return", "Return the money", render_select_field("Reason", "reason", &reasons)));
     } else if payment.kind == PaymentKind::Outgoing && is_unreturned && !is_recalled {
         let reasons = [
             ("DUPL", "Duplicate"),
@@ -118,14 +120,14 @@ pub(super) fn render_operation_forms(caller: &ApiCaller<'_>, payment: &PaymentRe
             ("FRAD", "Fraud"),
             ("CUST", "The payer requests it"),
         ];
-        forms.push(("recall", "Recall", select_field("Reason", "reason", &reasons)));
+        forms.push(("recall", "Recall", render_select_field("Reason", "reason", &reasons)));
     }
     html! {
         @if caller.has_role(ApiRole::Payments) && !forms.is_empty() {
             h2 { "Actions" }
             @for (operation, button, fields) in &forms {
                 form method="post" action={ "/payments/" (payment.id) "/" (operation) } {
-                    input type="hidden" name="key" value=(caller.form_key());
+                    input type="hidden" name="key" value=(caller.csrf_token());
                     (fields) button { (button) }
                 }
             }

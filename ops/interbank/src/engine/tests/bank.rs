@@ -96,7 +96,7 @@ impl LedgerClient for FailingLedger {
 }
 
 /// See the module documentation. After a failure, each method restarts the engine and tries again.
-pub(super) struct SchemeBank {
+pub(super) struct TestSchemeBank {
     ledger: FailingLedger,
     config: InterbankConfig,
     running: Option<(Arc<PaymentEngine>, UnboundedReceiver<OutboundMessage>)>,
@@ -105,7 +105,7 @@ pub(super) struct SchemeBank {
     _directory: TempDir,
 }
 
-impl SchemeBank {
+impl TestSchemeBank {
     /// Starts a bank in SEPA Instant where Ann has 1,000.00.
     pub(super) async fn new(settings: &str, failure: Option<WriteFailure>) -> Self {
         let ledger = Arc::new(Ledger::in_memory(Timestamp::new(1_700_000_000_000_000_000)));
@@ -198,7 +198,7 @@ impl SchemeBank {
         self.running = Some(PaymentEngine::start(Arc::new(rules), store, ledger, None).await.unwrap());
     }
 
-    pub(super) async fn lose_state(&mut self) {
+    pub(super) async fn restart_with_empty_state(&mut self) {
         self.running = None;
         std::fs::remove_dir_all(&self.config.state).unwrap();
         self.restart_engine().await;
@@ -267,7 +267,7 @@ impl SchemeBank {
     pub(super) async fn expire_deadlines(&mut self, id: &str) -> PaymentRecord {
         let engine = self.engine().clone();
         let mut edit = engine.open(engine.lookup_payment(id).unwrap().id).await.unwrap();
-        assert!(engine.next_timer(&edit.payment).is_some());
+        assert!(engine.next_deadline_ms(&edit.payment).is_some());
         assert!(engine.apply_first_due_deadline(&mut edit, i64::MAX).unwrap());
         let _completed_below = engine.commit(&mut edit).await;
         drop(edit);
@@ -315,11 +315,11 @@ impl SchemeBank {
         minor: u128,
         text: &str,
     ) -> PaymentRecord {
-        self.receive(&format!("M-{id}"), Self::credit_transfer(id, account, minor, text)).await;
+        self.receive(&format!("M-{id}"), Self::sample_credit_transfer(id, account, minor, text)).await;
         self.payment_after_action(id).await
     }
 
-    pub(super) fn credit_transfer(id: &str, account: u128, minor: u128, text: &str) -> IsoMessageBody {
+    pub(super) fn sample_credit_transfer(id: &str, account: u128, minor: u128, text: &str) -> IsoMessageBody {
         let party = |name: &str, account: &str, bank: &str| iso::Party {
             name: Some(name.to_owned()),
             account: Some(iso::Account::parse(account)),

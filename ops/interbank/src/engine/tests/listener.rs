@@ -1,6 +1,6 @@
 //! Tests of the API and the pages, without a socket.
 
-use super::bank::{ANN_ACCOUNT, LUC_IBAN, SchemeBank, test_bank_iban};
+use super::bank::{ANN_ACCOUNT, LUC_IBAN, TestSchemeBank, test_bank_iban};
 use crate::api::{ActiveServices, InterbankApi};
 use crate::config::{ApiRole, ApiUser};
 use crate::ids;
@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-fn test_api(bank: &SchemeBank) -> InterbankApi {
+fn test_api(bank: &TestSchemeBank) -> InterbankApi {
     let user = |(name, role): (&str, ApiRole)| ApiUser {
         name: name.to_owned(),
         token_sha256: ids::sha256_hex(format!("{name}-token").as_bytes()),
@@ -42,7 +42,7 @@ async fn send_request(api: &InterbankApi, path: &str, authorization: &str, body:
 
 #[tokio::test]
 async fn only_a_user_with_the_role_moves_money() {
-    let bank = SchemeBank::new("", None).await;
+    let bank = TestSchemeBank::new("", None).await;
     let (api, ann) = (test_api(&bank), basic_auth_header("ann", "ann-token"));
     let order = json!({"id": "a/b c", "amount": "1.00", "debtor": {"name": "Ann", "account": test_bank_iban(ANN_ACCOUNT)},
         "creditor": {"name": "<b>Luc", "account": LUC_IBAN, "bank": "PSSTFRPP"}})
@@ -89,7 +89,7 @@ async fn only_a_user_with_the_role_moves_money() {
 
 #[tokio::test]
 async fn file_is_paid_once() {
-    let bank = SchemeBank::new("", None).await;
+    let bank = TestSchemeBank::new("", None).await;
     let api = test_api(&bank);
     let item = |amount: &str, agent: &str| {
         format!(

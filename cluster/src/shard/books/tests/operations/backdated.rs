@@ -31,7 +31,7 @@ fn backdated_events_are_validated_in_date_order() {
     for (operation, expected_status, reason) in BACKDATED_CASES {
         for layout in [ShardTopology::OneBook, ShardTopology::TwoShards] {
             let mut fixture = OperationFixture::new(layout, true);
-            fixture.set_up(*operation);
+            fixture.set_up_prerequisites(*operation);
             let (case, ledger) =
                 (format!("{operation:?}, backdated, {layout:?}: {reason}"), fixture.net_balances());
             assert_eq!(fixture.send(&backdated_request(*operation)), *expected_status, "{case}");
@@ -41,7 +41,7 @@ fn backdated_events_are_validated_in_date_order() {
             }
             // A closed month rejects every kind of event.
             fixture = OperationFixture::new(layout, true);
-            fixture.set_up(*operation);
+            fixture.set_up_prerequisites(*operation);
             assert!(fixture.establish_condition(MonthClosed, *operation));
             let ledger = fixture.net_balances();
             assert_eq!(fixture.send(&backdated_request(*operation)), "period_is_closed", "{case}");
@@ -62,17 +62,17 @@ fn late_reversal_restores_all_balances() {
         let case = format!("{operation:?}, {layout:?}");
         let [mut fixture, mut control] = [true, false].map(|is_executed| {
             let mut fixture = OperationFixture::new(layout, true);
-            fixture.set_up(operation);
+            fixture.set_up_prerequisites(operation);
             if is_executed {
                 assert_eq!(fixture.execute(operation), "created", "{case}");
             }
-            fixture.close_through("2026-02-10");
+            fixture.run_day_end_through("2026-02-10");
             fixture
         });
         assert!(fixture.reverse_operation(operation, &case));
         assert_eq!(fixture.net_balances(), control.net_balances(), "{case}");
         for fixture in [&mut fixture, &mut control] {
-            fixture.close_through("2026-03-31");
+            fixture.run_day_end_through("2026-03-31");
         }
         assert_eq!(fixture.net_balances(), control.net_balances(), "{case}, after further day-ends");
         fixture.assert_consistent(&case);
@@ -85,13 +85,13 @@ fn reversing_a_sale_refunds_its_discount() {
     for layout in [ShardTopology::OneBook, ShardTopology::TwoShards] {
         let [mut fixture, mut control] = [true, false].map(|is_executed| {
             let mut fixture = OperationFixture::new(layout, true);
-            fixture.set_up(CustomerAction::SellPart);
+            fixture.set_up_prerequisites(CustomerAction::SellPart);
             if is_executed {
-                fixture.send_ok(
+                fixture.send_expecting_created(
                     &request_for(CustomerAction::SellPart).replace(r#""price":"100""#, r#""price":"60""#),
                 );
             }
-            fixture.close_through("2026-06-30");
+            fixture.run_day_end_through("2026-06-30");
             fixture
         });
         let earned = fixture
@@ -102,9 +102,9 @@ fn reversing_a_sale_refunds_its_discount() {
         let reversal = reversal_request(CustomerAction::SellPart)
             .unwrap()
             .replace(r#""price":"100""#, r#""price":"60""#);
-        fixture.send_ok(&reversal);
+        fixture.send_expecting_created(&reversal);
         for fixture in [&mut fixture, &mut control] {
-            fixture.close_through("2026-07-02");
+            fixture.run_day_end_through("2026-07-02");
         }
         assert_eq!(fixture.net_balances(), control.net_balances(), "{layout:?}");
     }

@@ -7,13 +7,13 @@ use fen_book::reversal::reversal_id;
 
 /// Closes all days through `day` and settles the cross-shard payments that are due.
 fn close_days_through(fixture: &mut OperationFixture, day: &str) {
-    fixture.close_through(day);
-    assert_eq!(fixture.pay_for_parts(), None);
+    fixture.run_day_end_through(day);
+    assert_eq!(fixture.pay_pending_receivables(), None);
     // A chunk ends with the day on which it orders payments.
-    fixture.close_through(day);
+    fixture.run_day_end_through(day);
 }
 
-fn for_each_layout(scenario: fn(OperationFixture)) {
+fn for_each_topology(scenario: fn(OperationFixture)) {
     for (layout, moves) in
         [(ShardTopology::OneBook, false), (ShardTopology::TwoShards, false), (ShardTopology::TwoShards, true)]
     {
@@ -23,16 +23,16 @@ fn for_each_layout(scenario: fn(OperationFixture)) {
 
 #[test]
 fn bank_postings_incur_no_charge_and_do_not_prevent_dormancy() {
-    for_each_layout(|mut fixture| {
-        fixture.send_ok(
+    for_each_topology(|mut fixture| {
+        fixture.send_expecting_created(
             r#"{"op":"put_deposit_product","id":301,"ledger":156,"annual_rate":"0","posting":{"every":"month"},
                 "dormant_after_months":1,"charges":{"payment":"0.20"}}"#,
         );
-        fixture.send_ok(r#"{"op":"open_deposit","account_id":"SHOP","product_id":301}"#);
+        fixture.send_expecting_created(r#"{"op":"open_deposit","account_id":"SHOP","product_id":301}"#);
         let before = fixture.observe_state().shop;
         let paid = sample_transfer(1, fixture.anna, fixture.shop, 100);
         assert_eq!(fixture.bank.submit_transfer(paid), Status::Created);
-        fixture.send_ok(
+        fixture.send_expecting_created(
             r#"{"op":"confirm_receivable","id":5,"debtor_account_id":"SHOP","supplier_account_id":"ANNA","amount":"70",
                 "due_on":"2026-01-25"}"#,
         );
@@ -51,7 +51,7 @@ fn bank_postings_incur_no_charge_and_do_not_prevent_dormancy() {
 
 #[test]
 fn only_a_void_reopens_an_account_closed_by_a_reservation() {
-    for_each_layout(|mut fixture| {
+    for_each_topology(|mut fixture| {
         let (anna, shop) = (fixture.anna, fixture.shop);
         for (id, flag, status) in [
             (10, TransferFlags::CLOSING_CREDIT, Status::CreditAccountAlreadyClosed),

@@ -85,21 +85,21 @@ impl OperationFixture {
         bank.apply(0, book_kind::CREATE_ACCOUNTS, [account, dollars, position].as_bytes());
         let mut fixture =
             Self { bank, anna, second, shop: others.next().unwrap(), mill: others.next().unwrap() };
-        fixture.close_through(LAST_CLOSED_DAY);
-        fixture.send_ok(
+        fixture.run_day_end_through(LAST_CLOSED_DAY);
+        fixture.send_expecting_created(
             r#"{"op":"put_deposit_product","id":300,"ledger":156,"annual_rate":"0","posting":{"every":"year"},
                 "dormant_after_months":1}"#,
         );
-        fixture.send_ok(r#"{"op":"open_deposit","account_id":"ANNA","product_id":300}"#);
-        fixture.set_record("");
-        fixture.send_ok(r#"{"op":"set_rule","account_id":"ANNA","total_max":"1000000"}"#);
+        fixture.send_expecting_created(r#"{"op":"open_deposit","account_id":"ANNA","product_id":300}"#);
+        fixture.set_customer_record("");
+        fixture.send_expecting_created(r#"{"op":"set_rule","account_id":"ANNA","total_max":"1000000"}"#);
         if layout == ShardTopology::TwoShards {
             fixture.bank.split_shard(|_| ());
         }
         fixture
     }
 
-    pub(super) fn close_through(&mut self, day: &str) {
+    pub(super) fn run_day_end_through(&mut self, day: &str) {
         self.bank.apply_loan_command(None, &format!(r#"{{"op":"day_end","through":"{day}"}}"#));
     }
 
@@ -218,15 +218,15 @@ impl OperationFixture {
             let home = self.bank.home_shard_index(commands[0].account_id);
             home..home + 1
         };
-        self.mark_holders(&mut commands, shards.start);
+        self.mark_remote_receivable_holders(&mut commands, shards.start);
         let body = AgreementCommand::Orders(commands).encode();
         let status =
             shards.map(|shard| self.apply_for_status(shard, book_kind::AGREEMENTS, &body)).last().unwrap();
-        self.pay_for_parts().unwrap_or(status)
+        self.pay_pending_receivables().unwrap_or(status)
     }
 
     /// Marks whether a receivable's future holder is on another shard, as a gateway does.
-    fn mark_holders(&self, commands: &mut [AgreementOrder], debtor_shard: usize) {
+    fn mark_remote_receivable_holders(&self, commands: &mut [AgreementOrder], debtor_shard: usize) {
         let AgreementAction::Receivable(ReceivableOrder { act: operation, .. }) = &mut commands[0].act else {
             return;
         };
@@ -247,7 +247,7 @@ impl OperationFixture {
 
     /// Makes the cross-shard payments that receivables are waiting for. Returns the status of the last one if
     /// it was rejected.
-    pub(super) fn pay_for_parts(&mut self) -> Option<&'static str> {
+    pub(super) fn pay_pending_receivables(&mut self) -> Option<&'static str> {
         let mut rejected = None;
         for shard in 0..self.bank.shards.len() {
             for payment in self.bank.shards[shard].shard().book().receivable_payments(10) {
@@ -280,18 +280,18 @@ impl OperationFixture {
             panic!("{line} is not an agreement command")
         };
         let debtor_shard = self.bank.home_shard_index(commands[0].account_id);
-        self.mark_holders(&mut commands, debtor_shard);
+        self.mark_remote_receivable_holders(&mut commands, debtor_shard);
         let body = AgreementCommand::Orders(commands).encode();
         assert_eq!(self.apply_for_status(debtor_shard, book_kind::AGREEMENTS, &body), "created");
         self.bank.shards[debtor_shard].shard().book().receivable_payments(1).remove(0)
     }
 
-    pub(super) fn send_ok(&mut self, line: &str) {
+    pub(super) fn send_expecting_created(&mut self, line: &str) {
         assert_eq!(self.send(line), "created", "{line}");
     }
 
     /// Sets Anna's customer record for both of her accounts. Omitted fields impose no restriction.
-    pub(super) fn set_record(&mut self, fields: &str) {
+    pub(super) fn set_customer_record(&mut self, fields: &str) {
         for account in ["ANNA", "SECOND"] {
             let ledger = if fields.contains("ledger") { "" } else { r#","ledger":156"# };
             let state = if fields.contains("state") { "" } else { r#","state":"active""# };
@@ -307,7 +307,7 @@ impl OperationFixture {
         if circumstance != CustomerCondition::LimitsInDollars {
             return self.observe_state();
         }
-        self.set_record("");
+        self.set_customer_record("");
         let observation = self.observe_state();
         self.establish_condition(circumstance, CustomerAction::Pay);
         observation
@@ -340,17 +340,17 @@ impl OperationFixture {
     }
 
     /// Sets up the prerequisites of an operation.
-    pub(super) fn set_up(&mut self, operation: CustomerAction) {
+    pub(super) fn set_up_prerequisites(&mut self, operation: CustomerAction) {
         let product = PRODUCT_JSON.replace("\"7\"", "\"8\"").replace("true", "false");
         let needs_loan_product = matches!(
             operation.kind(),
             OperationKind::Borrows | OperationKind::Repays | OperationKind::Reverses | OperationKind::Agrees
         );
         if needs_loan_product || operation == CustomerAction::RepayAhead {
-            self.send_ok(&product);
+            self.send_expecting_created(&product);
         }
         for line in requests::prerequisite_requests(operation) {
-            self.send_ok(&line);
+            self.send_expecting_created(&line);
         }
     }
 
@@ -362,7 +362,7 @@ impl OperationFixture {
     }
 
     fn allow_overdraft(&mut self) {
-        self.send_ok(r#"{"op":"set_limits","events":[{"account_id":"ANNA","limit":"1000"}]}"#);
+        self.send_expecting_created(r#"{"op":"set_limits","events":[{"account_id":"ANNA","limit":"1000"}]}"#);
     }
 
     /// Establishes a circumstance. Returns `false` if the rules forbid it because it would strand something
@@ -374,18 +374,18 @@ impl OperationFixture {
     ) -> bool {
         match circumstance {
             CustomerCondition::Unrestricted => {}
-            CustomerCondition::DaysClosedAtOnce => self.close_through("2026-02-15"),
-            MonthClosed => self.send_ok(r#"{"op":"close_period","through":"2025-12-31"}"#),
+            CustomerCondition::DaysClosedAtOnce => self.run_day_end_through("2026-02-15"),
+            MonthClosed => self.send_expecting_created(r#"{"op":"close_period","through":"2025-12-31"}"#),
             AccountClosed => {
                 let closes = sample_transfer(PREREQUISITE_ID + 2, self.anna, BANK_ACCOUNT, 0);
                 let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
                 assert_eq!(self.bank.submit_transfer(Transfer { flags, ..closes }), Status::Created);
             }
-            CustomerClosed => return self.close_anna(operation),
-            Dormant => self.close_through("2026-03-31"),
-            Blocked => self.set_record(r#","state":"blocked""#),
-            Deceased => self.set_record(r#","state":"deceased""#),
-            Held => self.send_ok(r#"{"op":"hold","account_id":"ANNA","reference":5}"#),
+            CustomerClosed => return self.try_close_customer(operation),
+            Dormant => self.run_day_end_through("2026-03-31"),
+            Blocked => self.set_customer_record(r#","state":"blocked""#),
+            Deceased => self.set_customer_record(r#","state":"deceased""#),
+            Held => self.send_expecting_created(r#"{"op":"hold","account_id":"ANNA","reference":5}"#),
             Empty => self.withdraw_unreserved_funds(),
             CustomerCondition::Overdrawn => {
                 self.allow_overdraft();
@@ -403,14 +403,16 @@ impl OperationFixture {
             AtOwedMax => {
                 self.allow_overdraft();
                 self.withdraw_unreserved_funds();
-                self.set_record(r#","owed_max":"1""#);
+                self.set_customer_record(r#","owed_max":"1""#);
             }
             CustomerCondition::LimitsInDollars => {
-                self.set_record(r#","ledger":840,"day_max":"1","year_max":"1""#);
+                self.set_customer_record(r#","ledger":840,"day_max":"1","year_max":"1""#);
             }
-            AtDayMax => self.set_record(r#","day_max":"1""#),
-            AtBalanceMax => self.set_record(r#","balance_max":"1""#),
-            AtTotalMax => self.send_ok(r#"{"op":"set_rule","account_id":"ANNA","total_max":"1"}"#),
+            AtDayMax => self.set_customer_record(r#","day_max":"1""#),
+            AtBalanceMax => self.set_customer_record(r#","balance_max":"1""#),
+            AtTotalMax => {
+                self.send_expecting_created(r#"{"op":"set_rule","account_id":"ANNA","total_max":"1"}"#);
+            }
         }
         true
     }
@@ -418,7 +420,7 @@ impl OperationFixture {
     /// Tries to close Anna's customer record. This fails while she still holds anything, with a status that
     /// names the obstacle.
     #[allow(clippy::wildcard_enum_match_arm, reason = "the other operations leave nothing open")]
-    fn close_anna(&mut self, operation: CustomerAction) -> bool {
+    fn try_close_customer(&mut self, operation: CustomerAction) -> bool {
         const CLOSE_CUSTOMER_REQUEST: &str =
             r#"{"op":"set_customer","account_id":"ANNA","state":"closed","ledger":156}"#;
         assert!(self.send(CLOSE_CUSTOMER_REQUEST).starts_with("customer_has_a_"), "Anna still has a balance");
@@ -442,10 +444,10 @@ impl OperationFixture {
         };
         if obstacle != Some("customer_has_a_balance") {
             assert!(obstacle.is_some() || self.send(CLOSE_CUSTOMER_REQUEST) == "customer_has_a_deposit");
-            self.send_ok(r#"{"op":"close_deposit","account_id":"ANNA"}"#);
+            self.send_expecting_created(r#"{"op":"close_deposit","account_id":"ANNA"}"#);
         }
         let Some(expected_status) = obstacle else {
-            self.set_record(r#","state":"closed""#);
+            self.set_customer_record(r#","state":"closed""#);
             return true;
         };
         // A receivable whose debtor is on another shard is known only there, so the gateway queries for it.

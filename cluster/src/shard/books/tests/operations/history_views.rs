@@ -3,7 +3,7 @@
 
 use super::*;
 use fen_book::{Account, BusinessDate};
-use fen_ledger::export::{self, ExportRequest, PageRequest, RecordKind};
+use fen_ledger::export::{self, ExportPageRequest, ExportRequest, RecordKind};
 use fen_ledger::feed::{self, Change, FeedRequest};
 use fen_ledger::past::Past;
 use fen_ledger::reports::{accounts, trial_balance_as_of};
@@ -34,17 +34,17 @@ fn parse_business_date(day: &str) -> BusinessDate {
 
 /// Returns credits minus debits.
 fn net_balance(account: &Account) -> i128 {
-    saturating_to_i128(account.credits_posted) - saturating_to_i128(account.debits_posted)
+    amount_to_i128(account.credits_posted) - amount_to_i128(account.debits_posted)
 }
 
-fn saturating_to_i128(amount: Amount) -> i128 {
+fn amount_to_i128(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap()
 }
 
 /// Returns the amount that a record moves, or zero.
 fn moved_amount(record: &Transfer) -> i128 {
     match RecordKind::of(record) {
-        RecordKind::Posted | RecordKind::PostPending => saturating_to_i128(record.amount),
+        RecordKind::Posted | RecordKind::PostPending => amount_to_i128(record.amount),
         RecordKind::Pending | RecordKind::VoidPending | RecordKind::Expired => 0,
     }
 }
@@ -85,10 +85,9 @@ fn period_balances(books: &ShardLedger, account_id: AccountId, period: Period, l
     let request =
         StatementQuery { account_id, period, direction: Direction::OldestFirst, after: None, limit: 1_000 };
     let found = statement(&ShardHistory(books), &request).unwrap().unwrap();
-    let [opening, closing] =
-        [found.opening, found.closing].map(|balances| balances.unwrap()).map(|balances| {
-            saturating_to_i128(balances.credits_posted) - saturating_to_i128(balances.debits_posted)
-        });
+    let [opening, closing] = [found.opening, found.closing]
+        .map(|balances| balances.unwrap())
+        .map(|balances| amount_to_i128(balances.credits_posted) - amount_to_i128(balances.debits_posted));
     let entry = |line: &fen_ledger::StatementLine| {
         let is_debit = line.transfer.debit_account_id == account_id;
         if is_debit { -moved_amount(&line.transfer) } else { moved_amount(&line.transfer) }
@@ -108,7 +107,7 @@ fn feed_movements(books: &ShardLedger) -> BTreeMap<AccountId, i128> {
         Change::Opened(_) | Change::Burned(_) | Change::Applied(_) => None,
     });
     let records: Vec<Transfer> = records.collect();
-    let request = PageRequest { lines_max: export::LINES_MAX, ..PageRequest::default() };
+    let request = ExportPageRequest { lines_max: export::LINES_MAX, ..ExportPageRequest::default() };
     let exported = export::page(&history, &ExportRequest::default(), request).unwrap();
     assert_eq!(exported.lines.iter().map(|line| line.record).collect::<Vec<_>>(), records);
     let mut sums = BTreeMap::new();

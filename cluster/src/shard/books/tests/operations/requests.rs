@@ -1,7 +1,7 @@
 //! The request for each operation, in the JSON of `fen exec`: its prerequisites, the operation itself, and
 //! its reversal.
 //!
-//! [`actions_for_command`], [`actions_for_agreement`] and [`of_loan_event`] map everything that the log can carry to
+//! [`actions_for_command`], [`actions_for_agreement`] and [`actions_for_loan_event`] map everything that the log can carry to
 //! operations, so a new command or event does not compile until it is listed there.
 
 use super::fixture::{EXCHANGE_DOLLAR_AMOUNT, OPERATION_AMOUNT, PREREQUISITE_ID, TESTED_OPERATION_ID};
@@ -78,7 +78,7 @@ fn actions_for_agreement(operation: &AgreementAction) -> &'static [CustomerActio
     }
 }
 
-fn of_loan_event(operation: &LoanAction) -> &'static [CustomerAction] {
+fn actions_for_loan_event(operation: &LoanAction) -> &'static [CustomerAction] {
     match operation {
         LoanAction::OpenLine(_) => &[CustomerAction::OpenLine],
         LoanAction::Disburse(_) => &[CustomerAction::Lend, CustomerAction::LendLate],
@@ -218,7 +218,7 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
             )
             .replace(r#""code":1,"#, "");
         }
-        CustomerAction::TakeBackPayment => return reverse_payment(PREREQUISITE_ID, "ANNA", "SHOP"),
+        CustomerAction::TakeBackPayment => return payment_reversal_request(PREREQUISITE_ID, "ANNA", "SHOP"),
         CustomerAction::TakeBackPurchase => {
             return receivable_sale_request(reversal_id_of(PREREQUISITE_ID), 71, "ANNA", "SHOP");
         }
@@ -327,10 +327,10 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
 pub(super) fn reversal_request(operation: CustomerAction) -> Option<String> {
     Some(match operation {
         CustomerAction::Pay | CustomerAction::Post | CustomerAction::PostChain => {
-            reverse_payment(TESTED_OPERATION_ID, "ANNA", "SHOP")
+            payment_reversal_request(TESTED_OPERATION_ID, "ANNA", "SHOP")
         }
-        CustomerAction::MoveOwn => reverse_payment(TESTED_OPERATION_ID, "ANNA", "SECOND"),
-        CustomerAction::Withdraw => reverse_payment(TESTED_OPERATION_ID, "ANNA", "BANK"),
+        CustomerAction::MoveOwn => payment_reversal_request(TESTED_OPERATION_ID, "ANNA", "SECOND"),
+        CustomerAction::Withdraw => payment_reversal_request(TESTED_OPERATION_ID, "ANNA", "BANK"),
         CustomerAction::Exchange => {
             let references = [TESTED_OPERATION_ID, TESTED_OPERATION_ID + 1]
                 .map(|paid| format!(r#","user_data_128":"{paid}""#));
@@ -341,9 +341,9 @@ pub(super) fn reversal_request(operation: CustomerAction) -> Option<String> {
                 [&references[0], &references[1]],
             )
         }
-        CustomerAction::PaidByBank => reverse_payment(TESTED_OPERATION_ID, "BANK", "ANNA"),
-        CustomerAction::PaidByShop => reverse_payment(TESTED_OPERATION_ID, "SHOP", "ANNA"),
-        CustomerAction::OpenWithBalance => reverse_payment(TESTED_OPERATION_ID, "BANK", "THIRD"),
+        CustomerAction::PaidByBank => payment_reversal_request(TESTED_OPERATION_ID, "BANK", "ANNA"),
+        CustomerAction::PaidByShop => payment_reversal_request(TESTED_OPERATION_ID, "SHOP", "ANNA"),
+        CustomerAction::OpenWithBalance => payment_reversal_request(TESTED_OPERATION_ID, "BANK", "THIRD"),
         CustomerAction::BuyPart => {
             receivable_sale_request(reversal_id_of(TESTED_OPERATION_ID), 71, "ANNA", "SHOP")
         }
@@ -394,7 +394,7 @@ fn currency_exchange_request(
 }
 
 /// Builds a payment's reversal, as `fen reverse` does.
-fn reverse_payment(payment: u128, from: &str, to: &str) -> String {
+fn payment_reversal_request(payment: u128, from: &str, to: &str) -> String {
     payment_request(reversal_id_of(payment), to, from, &format!(r#","user_data_128":"{payment}""#))
 }
 
@@ -445,7 +445,9 @@ fn every_request_maps_to_its_operation() {
                 actions_for_command(&Command::EndChains(&events)).to_vec()
             }
             ExecCommand::Agreements(_, commands) => actions_for_agreement(&commands[0].act).to_vec(),
-            ExecCommand::Loans(_, events) => of_loan_event(&events[0].clone().into_command().act).to_vec(),
+            ExecCommand::Loans(_, events) => {
+                actions_for_loan_event(&events[0].clone().into_command().act).to_vec()
+            }
             other => panic!("{operation:?}: {other:?}"),
         };
         assert!(mapped.contains(operation), "the request for {operation:?} maps to {mapped:?}");

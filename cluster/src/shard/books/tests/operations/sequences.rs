@@ -64,11 +64,11 @@ fn spending_rule_remainder_is_paid_across_shards() {
     for anna_moves in [false, true] {
         let mut fixture = OperationFixture::new(ShardTopology::OneBook, anna_moves);
         let rule = r#"{"op":"set_rule","account_id":"ANNA","until":"2026-01-22","rest_to":"SHOP"}"#;
-        fixture.send_ok(rule);
+        fixture.send_expecting_created(rule);
         fixture.bank.split_shard(|_| ());
         assert_eq!(fixture.send(rule), "exists");
         let before = fixture.observe_state();
-        fixture.close_through("2026-01-22");
+        fixture.run_day_end_through("2026-01-22");
         let home = fixture.bank.home_shard_index(fixture.anna);
         let remainders = fixture.bank.shards[home].shard().book().remainder_payments(10);
         assert_eq!(remainders.len(), 1);
@@ -137,7 +137,7 @@ fn send_duplicated(fixture: &mut OperationFixture, operation: CustomerAction) ->
 fn duplicate_event_in_a_batch_is_applied_once() {
     for operation in ACTIONS.iter().copied().filter(|operation| *operation != CustomerAction::Lapse) {
         let mut fixture = OperationFixture::new(ShardTopology::OneBook, false);
-        fixture.set_up(operation);
+        fixture.set_up_prerequisites(operation);
         let (before, outcomes) = (fixture.observe_state(), send_duplicated(&mut fixture, operation));
         let first =
             expected_status_and_rule(operation, CustomerCondition::Unrestricted, ShardTopology::OneBook).0;
@@ -199,7 +199,7 @@ fn chain_is_equivalent_to_sequential_execution() {
             let case = format!("{first:?} and {second:?}, {limits}");
             let run = |in_chain: bool| {
                 let mut fixture = OperationFixture::new(ShardTopology::OneBook, false);
-                fixture.set_record(limits);
+                fixture.set_customer_record(limits);
                 let before = fixture.observe_state();
                 let flags = if in_chain { TransferFlags::LINKED } else { TransferFlags::NONE };
                 let one = transfer_for_operation(&fixture, first);
@@ -238,7 +238,7 @@ fn chain_is_equivalent_to_sequential_execution() {
 fn linked_openings_count_together() {
     for (balance_max, succeeds) in [("100199", false), ("100200", true)] {
         let mut fixture = OperationFixture::new(ShardTopology::OneBook, false);
-        fixture.set_record(&format!(r#","balance_max":"{balance_max}""#));
+        fixture.set_customer_record(&format!(r#","balance_max":"{balance_max}""#));
         let ExecCommand::OpenAccounts(events) = fixture.parse(&request_for(CustomerAction::OpenWithBalance))
         else {
             panic!("expected an account with an opening balance")
@@ -287,7 +287,7 @@ fn no_operation_mixes_currencies() {
         });
         for (operation, account, expected_status) in transfers.iter().chain(others) {
             let mut fixture = OperationFixture::new(layout, true);
-            fixture.set_up(*operation);
+            fixture.set_up_prerequisites(*operation);
             let (before, ledger) = (fixture.observe_state(), fixture.net_balances());
             let line = request_for(*operation).replace(&format!("\"{account}\""), "\"DOLLARS\"");
             assert_eq!(fixture.send(&line), *expected_status, "{operation:?}, {layout:?}");
@@ -299,7 +299,7 @@ fn no_operation_mixes_currencies() {
             fixture.assert_consistent("in another currency");
         }
         let mut fixture = OperationFixture::new(layout, true);
-        fixture.set_up(CustomerAction::Repay);
+        fixture.set_up_prerequisites(CustomerAction::Repay);
         let line = request_for(CustomerAction::Repay).replacen('{', r#"{"account_id":"DOLLARS","#, 1);
         assert_eq!(fixture.send(&line), "account_has_different_ledger");
     }
@@ -311,7 +311,7 @@ fn no_operation_mixes_currencies() {
 fn sale_settled_by_two_gateways_is_applied_once() {
     for first_status in [Status::Created, Status::ExceedsCredits] {
         let mut fixture = OperationFixture::new(ShardTopology::TwoShards, true);
-        fixture.set_up(CustomerAction::BuyPart);
+        fixture.set_up_prerequisites(CustomerAction::BuyPart);
         let before = fixture.observe_state();
         let payment = fixture.submit_without_payment(&request_for(CustomerAction::BuyPart));
         let is_paid = fixture.bank.submit_transfer(steps::mark_ledger_initiated(&payment)) == Status::Created;

@@ -75,7 +75,7 @@ impl TwoSiteRun {
         // If the leader fails right after accepting a split, the other nodes do not know of it until the next election.
         let added_shard = self.added_shard;
         let is_settled = |directory: Arc<Directory>| {
-            directory.next_shard() > added_shard
+            directory.next_shard_number() > added_shard
                 && directory.shard_split.is_none()
                 && directory.leaving.is_empty()
                 && directory.shards.iter().all(|shard| shard.holders.len() == shard.wanted.len())
@@ -130,7 +130,7 @@ impl TwoSiteRun {
     async fn split_random_shard(&mut self) -> Result<u32, String> {
         let directory = self
             .cluster_directory_views(0)
-            .max_by_key(|directory| directory.next_shard())
+            .max_by_key(|directory| directory.next_shard_number())
             .ok_or("no node is running")?;
         // A node that has not yet learned of a replacement still lists the lost one.
         let is_lost =
@@ -139,8 +139,10 @@ impl TwoSiteRun {
         let first = self.rng.random_index(nodes.len());
         nodes.rotate_left(first);
         nodes.truncate(NODES_PER_SITE);
-        let (group, from) =
-            (directory.next_shard(), directory.shards[self.rng.random_index(directory.shards.len())].group);
+        let (group, from) = (
+            directory.next_shard_number(),
+            directory.shards[self.rng.random_index(directory.shards.len())].group,
+        );
         let request = wire::AddShardRequest { group, nodes, from };
         self.retry_until_accepted(0, async |gateway| {
             Cluster::add_shard(gateway, Request::new(request.clone())).await.map(drop)

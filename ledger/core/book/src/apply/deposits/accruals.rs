@@ -24,7 +24,7 @@ impl Book {
         let before = through.plus_days(-1).unwrap_or(through);
         let key = self.deposits.accrual_key(index, before);
         let (own_terms, terms) = (self.deposits.terms_since_opening(index), self.deposits.terms_for_key(key));
-        let balances = self.accruing_balances(index, through);
+        let balances = self.balances_earning_agreed_interest(index, through);
         let earned =
             Accruing { terms: &own_terms }.earned_by(&balances, self.deposits.accrues_from(index), through);
         let closing = balances.last().map_or(0, |(_, balance)| *balance);
@@ -83,8 +83,10 @@ impl Book {
             {
                 continue;
             }
-            let (key, balances) =
-                (self.deposits.accrual_key(index, today), self.accruing_balances(index, next_day));
+            let (key, balances) = (
+                self.deposits.accrual_key(index, today),
+                self.balances_earning_agreed_interest(index, next_day),
+            );
             let own_terms = deposit_terms_cache.get((key.0, self.deposits.record(index).opened_on));
             let earned = Accruing { terms: own_terms }.earned_by(
                 &balances,
@@ -118,7 +120,7 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> usize {
-        if !self.deposits.has_any() {
+        if !self.deposits.has_deposits() {
             return 0;
         }
         if !self.deposits.value_days.is_empty() {
@@ -133,11 +135,16 @@ impl Book {
         let accruals = &self.deposits.accruals;
         let groups = accruals.groups.keys().map(|(group, _)| *group).chain(accruals.posted.keys().copied());
         let groups: BTreeSet<u32> = groups.collect();
-        groups.into_iter().map(|group| self.post_accrued(group, timestamp, prefetch)).sum()
+        groups.into_iter().map(|group| self.post_group_accrual_change(group, timestamp, prefetch)).sum()
     }
 
     /// Posts the change in one group's accrued interest.
-    fn post_accrued(&mut self, group: u32, timestamp: &mut Timestamp, prefetch: &Prefetch) -> usize {
+    fn post_group_accrual_change(
+        &mut self,
+        group: u32,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> usize {
         let accruals = &self.deposits.accruals;
         let product = self.deposits.accrual_product(group);
         let earned: [i128; 2] = Accruing { terms: &product.terms }

@@ -21,7 +21,7 @@ impl Book {
                 let record = self.deposits.record_mut(index);
                 (record.state, record.dormant_on) = (record.state | FLAG_DORMANT, next_day.number());
                 let slot = record.account;
-                self.update_agreements(slot, |_state| ());
+                self.update_account_restrictions(slot, |_state| ());
             } else {
                 self.deposits.set_dormancy_check(index, dormancy_date);
             }
@@ -43,7 +43,7 @@ impl Book {
         let record = self.deposits.record_mut(index);
         (record.state, record.dormant_on, record.last_activity_on) = (record.state & !FLAG_DORMANT, 0, today);
         self.deposits.schedule_dormancy_check(index);
-        self.update_agreements(slot, |_state| ());
+        self.update_account_restrictions(slot, |_state| ());
         Status::Created
     }
 }

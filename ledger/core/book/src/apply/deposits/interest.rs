@@ -87,7 +87,7 @@ impl Book {
         let is_closed = customer.is_some_and(|customer| customer.record.state == CustomerState::Closed);
         let product = self.deposits.product_version_at(record.version);
         let refunds_charges = self.behaviour().refunds_charges_of_reversed_payments();
-        let reversed_payments = if refunds_charges { record.charged_payments().1 } else { 0 };
+        let reversed_payments = if refunds_charges { record.charge_and_refund_counts().1 } else { 0 };
         let refund = Amount::new(product.charges.payment.get().saturating_mul(u128::from(reversed_payments)));
         let (charges, refund) = (charges.saturating_sub(refund), refund.saturating_sub(charges));
         if charges.is_zero() && refund.is_zero()
@@ -97,7 +97,7 @@ impl Book {
         }
         let may_overdraw = product.charges.may_overdraw;
         let available =
-            if may_overdraw { Amount::new(self.debit_capacity(record.account)) } else { Amount::MAX };
+            if may_overdraw { Amount::new(self.debit_amount_max(record.account)) } else { Amount::MAX };
         let amount = if refund.is_zero() { charges.min(available) } else { refund };
         let (product_id, ledger) = (product.id, product.ledger);
         if amount.is_zero() {
@@ -127,7 +127,7 @@ impl Book {
         let record = self.deposits.record(index);
         let opened_on = day_from_number(record.opened_on);
         let mut previous_balance = 0_i128;
-        let movements = self.deposit_balances(index).into_iter().map(|(on, balance)| {
+        let movements = self.earning_balance_history(index).into_iter().map(|(on, balance)| {
             let amount = balance.saturating_sub(previous_balance);
             previous_balance = balance;
             Movement { on: on.max(opened_on), amount, booked_on: None }
@@ -140,12 +140,15 @@ impl Book {
     fn postings_to_maturity(&self, index: u32) -> Option<(Vec<InterestPosting>, Day)> {
         let deposit = self.term_deposit_history(index, Day::MAX);
         let matures_on = deposit.matures_on()?;
-        let lines = self.term_interest(&Deposit { through: matures_on, ..deposit }).ok()?;
+        let lines = self.calculate_term_deposit_postings(&Deposit { through: matures_on, ..deposit }).ok()?;
         Some((lines, matures_on))
     }
 
     /// Calculates the postings of a term deposit, including those not posted yet.
-    pub(crate) fn term_interest(&self, deposit: &Deposit) -> Result<Vec<InterestPosting>, DepositStatus> {
+    pub(crate) fn calculate_term_deposit_postings(
+        &self,
+        deposit: &Deposit,
+    ) -> Result<Vec<InterestPosting>, DepositStatus> {
         if self.behaviour().pays_interest_on_any_balance() {
             interest_on_principal(deposit)
         } else {
@@ -172,9 +175,10 @@ impl Book {
 
     /// Returns the day at whose start the next posting is due. For a term deposit, considers only postings
     /// booked on or after `from`.
-    pub(super) fn next_posting(&self, index: u32, from: Day) -> Option<Day> {
-        if !self.deposits.is_term(index) && self.behaviour().uses_product_version_of_period() {
-            let period = self.open_period(index, day_from_number(self.deposits.record(index).from), None);
+    pub(super) fn next_posting_day(&self, index: u32, from: Day) -> Option<Day> {
+        if !self.deposits.is_term_deposit(index) && self.behaviour().uses_product_version_of_period() {
+            let period =
+                self.interest_period_from(index, day_from_number(self.deposits.record(index).from), None);
             return period?.end?.booked_on.plus_days(1);
         }
         let mut booked = self.period_end_dates(index).map(|end| end.booked_on);
@@ -191,7 +195,7 @@ impl Book {
     /// Returns the period ends of a deposit according to its terms, starting with the open period.
     fn period_end_dates(&self, index: u32) -> impl Iterator<Item = PeriodEnd> {
         let record = self.deposits.record(index);
-        let running = self.running_deposit(
+        let running = self.savings_calculator(
             &self.deposits.product_version_at(record.version).terms,
             day_from_number(record.opened_on),
         );
@@ -226,14 +230,14 @@ impl Book {
             }
             self.loans.business_date = Some(yesterday.max(self.loans.today()));
             self.remove_from_accruals(index);
-            let is_term = self.deposits.is_term(index);
+            let is_term = self.deposits.is_term_deposit(index);
             let is_posted = if is_term {
-                self.settle_term(index, yesterday, timestamp, prefetch)
+                self.settle_term_deposit(index, yesterday, timestamp, prefetch)
             } else {
                 self.settle_period(index, next_day, timestamp, prefetch)
             };
             let tomorrow = next_day.plus_days(1);
-            let next = if is_posted { self.next_posting(index, next_day) } else { tomorrow };
+            let next = if is_posted { self.next_posting_day(index, next_day) } else { tomorrow };
             // For savings, all overdue periods are posted on the same day.
             let may_post_same_day =
                 is_posted && !is_term && self.behaviour().posts_overdue_periods_together();
@@ -245,7 +249,7 @@ impl Book {
 
     /// Settles a term deposit that has interest due or matures. Returns `false` if the account rejects the
     /// posting.
-    fn settle_term(
+    fn settle_term_deposit(
         &mut self,
         index: u32,
         today: Day,
@@ -311,7 +315,7 @@ impl Book {
         let id = self.deposits.product_version_at(self.deposits.record(index).version).id;
         let (version, _) =
             self.deposits.current_product_version(id).expect("a deposit's product is never removed");
-        self.deposits.prune_steps_before(index, Day::MAX);
+        self.deposits.prune_balance_history_before(index, Day::MAX);
         self.deposits.details.penalties.remove(&index);
         self.deposits.remove_paid_interest(index);
         self.deposits.accruals.enqueue(index);
@@ -334,13 +338,14 @@ impl Book {
             self.record_closing_balance(record.account);
             return Ok(());
         }
-        if !self.deposits.is_term(index) {
+        if !self.deposits.is_term_deposit(index) {
             return self.settle_savings_at_close(index, today, timestamp, prefetch);
         }
         let history = self.term_deposit_history(index, today);
         let is_early = history.matures_on().is_some_and(|matures_on| today < matures_on);
         let deposit = Deposit { closed_on: is_early.then_some(today), ..history };
-        let due = self.amounts_due(index, &self.term_interest(&deposit).map_err(Status::Terms)?);
+        let due =
+            self.amounts_due(index, &self.calculate_term_deposit_postings(&deposit).map_err(Status::Terms)?);
         if self.post_interest_due(index, due, timestamp, prefetch) {
             Ok(())
         } else {
@@ -363,7 +368,7 @@ impl Book {
         self.record_closing_balance(record.account);
         // Reversed interest is booked against interest expense, and refunded overdraft interest against
         // interest income.
-        let is_correction = (due.is_correction || self.deposits.is_term(index))
+        let is_correction = (due.is_correction || self.deposits.is_term_deposit(index))
             && self.behaviour().books_reversed_interest_as_expense();
         let interest_role = |amount: i128| {
             let basis = if is_correction && record.interest != 0 { record.interest } else { amount };

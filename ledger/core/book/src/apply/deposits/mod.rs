@@ -95,7 +95,7 @@ impl Book {
         let savings =
             if posting_dates_changed { self.deposits.open_savings_accounts_of(id) } else { Vec::new() };
         for index in savings {
-            let next = self.next_posting(index, self.loans.today());
+            let next = self.next_posting_day(index, self.loans.today());
             self.deposits.set_wake_day(index, next);
         }
     }
@@ -107,15 +107,15 @@ impl Book {
         renews: bool,
         previous_timestamp: Timestamp,
     ) -> Status {
-        let opening = match self.plan_opening(operation, product_id, renews) {
+        let opening = match self.plan_deposit_opening(operation, product_id, renews) {
             Ok(opening) => opening,
             Err(status) => return status,
         };
         let DepositOpeningPlan { slot, version, on, renews } = opening;
-        self.begin_day(on, self.loans.days.start_boundary(on, previous_timestamp));
+        self.begin_business_date(on, self.loans.days.last_timestamp_before_day(on, previous_timestamp));
         self.loans.business_date = Some(on);
         let terms = &self.deposits.product_version_at(version).terms;
-        let from = self.running_deposit(terms, on).first_day();
+        let from = self.savings_calculator(terms, on).first_day();
         let record = DepositRecord {
             account: slot,
             version,
@@ -131,7 +131,7 @@ impl Book {
         let index =
             self.deposits.index_of_account(slot).expect("a deposit that was just opened has a record");
         self.track_paid_interest(index, self.value_dated_balance(index));
-        let wakes_on = self.next_posting(index, on);
+        let wakes_on = self.next_posting_day(index, on);
         self.deposits.set_wake_day(index, wakes_on);
         self.deposits.schedule_dormancy_check(index);
         let account = self.accounts.get_mut(slot);
@@ -139,7 +139,7 @@ impl Book {
         Status::Created
     }
 
-    fn plan_opening(
+    fn plan_deposit_opening(
         &self,
         operation: &AgreementOrder,
         product_id: u128,
@@ -222,7 +222,7 @@ impl Book {
         self.deposits.set_wake_day(index, None);
         self.deposits.set_dormancy_check(index, None);
         self.remove_sweep(index);
-        self.deposits.prune_steps_before(index, Day::MAX);
+        self.deposits.prune_balance_history_before(index, Day::MAX);
         self.deposits.details.clear_deposit(index);
         self.deposits.remove_paid_interest(index);
         let charges_month_once = self.behaviour().charges_each_month_once();

@@ -12,7 +12,7 @@ impl Book {
     /// Returns a deposit's balance, excluding amounts with a future value date.
     pub(super) fn value_dated_balance(&self, index: u32) -> i128 {
         let account = self.accounts.get(self.deposits.record(index).account);
-        holder_balance(account).saturating_sub(self.deposits.details.future_valued(index))
+        holder_balance(account).saturating_sub(self.deposits.details.future_valued_amount(index))
     }
 
     /// Starts tracking paid interest by day if withdrawals take it first; for a term deposit, only once there
@@ -22,7 +22,8 @@ impl Book {
             return;
         }
         let (today, uncompounded) = (self.loans.today(), self.deposits.record(index).idle);
-        let (is_withdrawn_first, is_term) = (self.pays_interest_first(index), self.deposits.is_term(index));
+        let (is_withdrawn_first, is_term) =
+            (self.pays_interest_first(index), self.deposits.is_term_deposit(index));
         if !is_withdrawn_first {
             self.deposits.remove_paid_interest(index);
         } else if (uncompounded != 0 || !is_term) && !self.deposits.tracks_paid_interest(index) {
@@ -86,7 +87,7 @@ impl Book {
     ) -> Vec<(Day, i128)> {
         let posted_now = posted.iter().fold(0_i128, |sum, (_, net)| sum.saturating_add(*net));
         let before = self.value_dated_balance(index).saturating_sub(posted_now);
-        let Some(paid) = self.deposits.paid_interest(index) else { return Vec::new() };
+        let Some(paid) = self.deposits.non_earning_interest_state(index) else { return Vec::new() };
         let (corrected, balance_changes) = paid.with_value_date_change(before, change, posted);
         self.deposits.store_paid_interest(index, &corrected);
         self.refresh_uncompounded_interest(index);
@@ -107,10 +108,14 @@ impl Book {
         let opened_on = day_from_number(self.deposits.record(index).opened_on);
         // A payment booked before the deposit was opened is not part of its history, and one with a future
         // value date has not been counted yet.
-        if paid_at.is_zero() || booked_on < opened_on || paid_on > today || self.deposits.is_term(index) {
+        if paid_at.is_zero()
+            || booked_on < opened_on
+            || paid_on > today
+            || self.deposits.is_term_deposit(index)
+        {
             return;
         }
-        let Some(paid) = self.deposits.paid_interest(index) else { return };
+        let Some(paid) = self.deposits.non_earning_interest_state(index) else { return };
         let reversal = TakenBack { paid_on: paid_on.max(opened_on), back_on: today, amount };
         let paid = paid.with_payment_reversed(self.value_dated_balance(index), payment.get(), reversal);
         self.deposits.store_paid_interest(index, &paid);

@@ -44,7 +44,7 @@ pub(super) fn day_before(day: Day) -> Day {
 
 impl DepositRecord {
     /// Returns the last month for which the monthly fee was charged when the deposit was closed, if any.
-    pub(crate) fn charged_month(&self) -> Option<i32> {
+    pub(crate) fn month_charged_at_close(&self) -> Option<i32> {
         let last = day_before(day_from_number(self.from)).max(day_from_number(self.opened_on));
         (self.state & FLAG_MONTH_CHARGED != 0).then(|| year_month_number(last))
     }
@@ -53,7 +53,7 @@ impl DepositRecord {
 impl Book {
     /// Returns the savings period that starts on `from`, cut off at the closing date `ends_on` if there is
     /// one.
-    pub(crate) fn open_period(
+    pub(crate) fn interest_period_from(
         &self,
         index: u32,
         from: Day,
@@ -89,7 +89,7 @@ impl Book {
     ) -> (Option<UnpostedInterestPeriod>, Day) {
         let terms = &self.deposits.product_version_at(version).terms;
         let end = self
-            .running_deposit(terms, day_from_number(self.deposits.record(index).opened_on))
+            .savings_calculator(terms, day_from_number(self.deposits.record(index).opened_on))
             .end_after(from);
         let end = end.filter(|end| ends_on.is_none_or(|ends_on| end.to <= ends_on));
         let Some(to) = end.map(|end| end.to).or(ends_on) else { return (None, Day::MAX) };
@@ -114,7 +114,7 @@ impl Book {
         let overdrawn = product.charges.overdraft_charges(free, balances, (from, to), charged);
         let periodic_charges = self.periodic_charges(index, product, (from, to)).saturating_add(overdrawn);
         let running =
-            self.running_deposit(&product.terms, day_from_number(self.deposits.record(index).opened_on));
+            self.savings_calculator(&product.terms, day_from_number(self.deposits.record(index).opened_on));
         let is_complete = period.end.is_some();
         let due = if self.behaviour().posts_overdraft_interest_separately() {
             let EarnedInPeriod { on_credit, on_overdraft, tax } =
@@ -155,7 +155,7 @@ impl Book {
         let payments = if from > day_from_number(record.from) {
             0
         } else if counts_by_month {
-            record.charged_payments().0
+            record.charge_and_refund_counts().0
         } else {
             product.charges.chargeable_payments(months, record.payments)
         };
@@ -171,26 +171,27 @@ impl Book {
         prefetch: &Prefetch,
     ) -> bool {
         let behaviour = self.behaviour();
-        let period = self.open_period(index, day_from_number(self.deposits.record(index).from), None);
+        let period =
+            self.interest_period_from(index, day_from_number(self.deposits.record(index).from), None);
         let Some((period, end)) = period.and_then(|period| Some((period, period.end?))) else { return true };
         if behaviour.uses_product_version_of_period() && end.booked_on >= next_day {
             // Under the current terms, the period ends later than under the terms of its first day.
             return true;
         }
-        let balances = self.deposit_balances(index);
+        let balances = self.earning_balance_history(index);
         // Always empty before behaviour version 5.
         let mut charged = self.deposits.details.overdrawn_days(index);
         let (due, periodic_charges) = match self.interest_and_charges(index, &period, &balances, &mut charged)
         {
             Ok(interest_and_charges) => interest_and_charges,
             Err(_) if behaviour.retries_failed_interest_postings() => return false,
-            Err(_) => self.charges_only(index, &period, &balances),
+            Err(_) => self.calculate_charges_without_interest(index, &period, &balances),
         };
         if !self.post_interest_due(index, due, timestamp, prefetch) {
             return false;
         }
         if behaviour.charges_each_month_once() {
-            self.deposits.details.record_overdrawn(index, charged);
+            self.deposits.details.record_overdrawn_days(index, charged);
         }
         let first_needed_day = self.first_balance_day_needed(period.version, end.to);
         let (uncompounded, net) = (self.deposits.record(index).idle, due.net_amount());
@@ -205,7 +206,7 @@ impl Book {
         }
         if behaviour.excludes_overdrafts_from_backdated_interest() {
             let from = day_from_number(self.deposits.record(index).from);
-            self.deposits.details.past_overdrafts.record_days(index, &balances, (from, end.to));
+            self.deposits.details.past_overdrafts.record_overdrawn_days(index, &balances, (from, end.to));
         }
         let record = self.deposits.record_mut(index);
         (record.version, record.from) = (period.version, end.to.number());
@@ -226,7 +227,7 @@ impl Book {
         }
         self.clamp_uncompounded_interest(index);
         self.deposits.schedule_dormancy_check(index);
-        self.deposits.prune_steps_before(index, first_needed_day);
+        self.deposits.prune_balance_history_before(index, first_needed_day);
         true
     }
 
@@ -244,7 +245,7 @@ impl Book {
 
     /// Calculates only the charges. Under the older rules, a balance that is too large earns no interest but
     /// is still charged.
-    fn charges_only(
+    fn calculate_charges_without_interest(
         &self,
         index: u32,
         period: &UnpostedInterestPeriod,
@@ -271,13 +272,13 @@ impl Book {
         prefetch: &Prefetch,
     ) -> Result<(), Status> {
         self.refresh_uncompounded_interest(index);
-        let (record, mut balances) = (*self.deposits.record(index), self.deposit_balances(index));
+        let (record, mut balances) = (*self.deposits.record(index), self.earning_balance_history(index));
         let (mut due, mut periodic_charges, mut from) =
             (DepositAmountsToPost::default(), Amount::ZERO, day_from_number(record.from));
         let (mut charged, mut awaiting_compounding) =
             (self.deposits.details.overdrawn_days(index), record.idle);
         let version = loop {
-            let period = self.closing_period(index, from, today);
+            let period = self.next_period_to_settle_at_close(index, from, today);
             let (period_due, period_charges) =
                 self.interest_and_charges(index, &period, &balances, &mut charged).map_err(Status::Terms)?;
             (due, periodic_charges) = (due.plus(period_due), periodic_charges.saturating_add(period_charges));
@@ -304,11 +305,16 @@ impl Book {
     }
 
     /// Returns the next period to settle for savings that are closed on `today`.
-    pub(crate) fn closing_period(&self, index: u32, from: Day, today: Day) -> UnpostedInterestPeriod {
+    pub(crate) fn next_period_to_settle_at_close(
+        &self,
+        index: u32,
+        from: Day,
+        today: Day,
+    ) -> UnpostedInterestPeriod {
         let version = self.deposits.record(index).version;
         let remainder = UnpostedInterestPeriod { version, from, to: today, end: None };
         if self.behaviour().uses_product_version_of_period() {
-            return self.open_period(index, from, Some(today)).unwrap_or(remainder);
+            return self.interest_period_from(index, from, Some(today)).unwrap_or(remainder);
         }
         let newest = self.deposits.current_product_version(self.deposits.product_version_at(version).id);
         let newest = newest.filter(|_| self.behaviour().closes_under_newest_product_version());
@@ -336,7 +342,7 @@ impl Book {
         let before = self
             .deposits
             .index_of_account(slot)
-            .and_then(|index| self.deposits.record(index).charged_month());
+            .and_then(|index| self.deposits.record(index).month_charged_at_close());
         if before == Some(year_month_number(on)) { FLAG_MONTH_CHARGED } else { 0 }
     }
 }

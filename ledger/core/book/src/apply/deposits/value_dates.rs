@@ -65,7 +65,7 @@ impl ValueDateMove {
     }
 
     /// Returns the resulting change to the deposit's recorded daily balances.
-    fn to_change(&self, paid: &NonEarningInterestState, today: Day) -> ValueDateChange {
+    fn to_value_date_change(&self, paid: &NonEarningInterestState, today: Day) -> ValueDateChange {
         paid.value_date_change(self.payment, self.amount, (self.from, self.to), today)
     }
 }
@@ -98,7 +98,7 @@ impl Book {
     }
 
     /// Sets the value date of a transfer on a deposit.
-    pub(crate) fn value_transfer(
+    pub(crate) fn set_transfer_value_date(
         &mut self,
         operation: &AgreementOrder,
         (transfer_id, value_on, correction): (TransferId, Day, Option<Correction>),
@@ -154,10 +154,13 @@ impl Book {
         if self.deposits.product_version_at(record.version).terms.compounding != Compounding::None {
             // Interest that was overpaid or underpaid has itself earned interest since then.
             self.deposits.adjust_past_balances(deposit_index, (from, today), due.net_amount());
-        } else if let Some(paid) = self.deposits.paid_interest(deposit_index) {
+        } else if let Some(paid) = self.deposits.non_earning_interest_state(deposit_index) {
             // Recalculate the interest part of the balance from the amounts valued on each day.
-            let delta =
-                self.correct_paid_interest(deposit_index, &movement_change.to_change(&paid, today), &posted);
+            let delta = self.correct_paid_interest(
+                deposit_index,
+                &movement_change.to_value_date_change(&paid, today),
+                &posted,
+            );
             let end_dates = delta.iter().skip(1).map(|(on, _)| *on).chain([today]);
             for ((start, delta), end_dates) in delta.iter().zip(end_dates) {
                 self.deposits.adjust_past_balances(deposit_index, (*start, end_dates), *delta);
@@ -198,8 +201,10 @@ impl Book {
         let specified = specified.filter(|_| {
             self.behaviour().applies_explicit_interest_corrections() || !has_linear_interest(terms)
         });
-        let tracked =
-            self.deposits.paid_interest(movement_change.deposit_index).filter(|_| terms.overdraft.is_none());
+        let tracked = self
+            .deposits
+            .non_earning_interest_state(movement_change.deposit_index)
+            .filter(|_| terms.overdraft.is_none());
         let overdrafts = &self.deposits.details.past_overdrafts;
         let lines = match (&tracked, specified) {
             (Some(paid), None) => {
@@ -242,7 +247,8 @@ impl Book {
         };
         let calculated_net = posted.iter().fold(0_i128, |sum, (_, net)| sum.saturating_add(*net));
         // Attribute the rest of the specified correction to the last posting.
-        let last = self.running_deposit(terms, day_from_number(record.opened_on)).end_after(day_before(from));
+        let last =
+            self.savings_calculator(terms, day_from_number(record.opened_on)).end_after(day_before(from));
         posted
             .push((last.map_or(from, |end| end.booked_on), due.net_amount().saturating_sub(calculated_net)));
         Ok((due, posted))
@@ -257,7 +263,8 @@ impl Book {
         let mut terms = current.clone();
         let (mut from, mut previous) = (first, None);
         while from < end && self.behaviour().backdates_at_rates_of_each_period() {
-            let period = self.open_period(index, from, Some(end)).filter(|period| period.to > from)?;
+            let period =
+                self.interest_period_from(index, from, Some(end)).filter(|period| period.to > from)?;
             let version = period.version.min(record.version);
             let DepositTerms { tiers, changes, .. } = &self.deposits.product_version_at(version).terms;
             let with_rates =
@@ -296,8 +303,11 @@ impl Book {
             let deposit = Deposit { opened_on, through: from, closed_on: None, movements, terms };
             interest_on_balance(&deposit, &paid.reversals())
         };
-        let (corrected, _) =
-            paid.with_value_date_change(balance, &movement_change.to_change(paid, self.loans.today()), &[]);
+        let (corrected, _) = paid.with_value_date_change(
+            balance,
+            &movement_change.to_value_date_change(paid, self.loans.today()),
+            &[],
+        );
         let (before, mut lines) = (lines(paid)?, lines(&corrected)?);
         lines.extend(before.into_iter().map(|line| {
             let amount = line.amount.saturating_neg();
@@ -346,7 +356,7 @@ impl Book {
         movements.sort_by_key(|movement| (movement.on, core::cmp::Reverse(movement.amount)));
         let deposit =
             Deposit { opened_on: first, through: from, closed_on: None, movements, terms: terms.clone() };
-        let lines = self.term_interest(&deposit)?.into_iter().map(|line| {
+        let lines = self.calculate_term_deposit_postings(&deposit)?.into_iter().map(|line| {
             let amount = line.amount.saturating_mul(amount.signum());
             InterestPosting { amount, ..line }
         });

@@ -7,7 +7,7 @@
 
 use super::accrued_interest_change;
 use super::posting::{LoanChangeToPost, SharedTransferFields, TimestampPlacement};
-use super::precalculation::{LOANS_PER_BATCH, PrecalculatedLoan, Precalculation};
+use super::precalculation::{LOANS_PER_BATCH, PrecalculatedLoan, PrecalculationInputs};
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::book::Book;
 use crate::day_end_item::DayEndItem;
@@ -33,7 +33,7 @@ use std::collections::BTreeMap;
 impl Book {
     /// Runs one chunk of day-end up to and including `through`. When it completes, the business date is the
     /// following day.
-    pub(crate) fn day_end(
+    pub(crate) fn apply_day_end_chunk(
         &mut self,
         through: BusinessDate,
         loans_max: u32,
@@ -78,25 +78,30 @@ impl Book {
             let touched = self.roll_loans_forward(day, budget, &mut timestamp, prefetch);
             loans = loans.saturating_add(u32::try_from(touched).unwrap_or(u32::MAX));
             budget = budget.saturating_sub(touched);
-            if self.loans.first_wake().is_some_and(|next| next <= day) {
+            if self.loans.next_wake_date().is_some_and(|next| next <= day) {
                 continue;
             }
             budget = budget.saturating_sub(self.settle_deposits(day, budget, &mut timestamp, prefetch));
-            budget = budget.saturating_sub(self.transfer_remainders(day, budget, &mut timestamp, prefetch));
+            budget = budget.saturating_sub(self.transfer_expired_rule_balances(
+                day,
+                budget,
+                &mut timestamp,
+                prefetch,
+            ));
             budget = budget.saturating_sub(self.collect_receivables(
                 day,
                 budget,
                 (&mut timestamp, last),
                 prefetch,
             ));
-            budget = budget.saturating_sub(self.roll_microfinance(day, budget, &mut timestamp));
+            budget = budget.saturating_sub(self.run_microfinance_day_end(day, budget, &mut timestamp));
             // The unpaid part of a receivable may have become a new loan.
             let next_wakes = [
-                self.loans.first_wake(),
-                self.deposits.first_wake(),
+                self.loans.next_wake_date(),
+                self.deposits.next_wake_date(),
                 self.purposes.first_remainder_date(),
-                self.receivables.first_wake(),
-                self.microfinance.first_wake(),
+                self.receivables.earliest_claim_payment_date(),
+                self.microfinance.first_day_end_work_date(),
             ];
             self.day_end_item = None;
             if next_wakes.into_iter().flatten().all(|next| next > day) {
@@ -107,7 +112,7 @@ impl Book {
                 budget = budget.saturating_sub(accrued / PRODUCTS_PER_UNIT);
                 budget = budget.saturating_sub(self.accrue_discounts(day, (&mut timestamp, last), prefetch));
                 self.loans.business_date = Some(day.max(self.loans.today()));
-                self.begin_day(day, timestamp);
+                self.begin_business_date(day, timestamp);
             }
         }
         assert!(timestamp <= last, "a chunk stays within its timestamp range");
@@ -117,8 +122,9 @@ impl Book {
         self.loans.business_date = Some(target);
         // A bank's first business day starts at midnight, as it does for a first loan.
         let starts_at_midnight = self.behaviour().starts_first_day_at_midnight();
-        let before = if starts_at_midnight { self.loans.days.start_boundary(target, last) } else { last };
-        self.begin_day(target, before);
+        let before =
+            if starts_at_midnight { self.loans.days.last_timestamp_before_day(target, last) } else { last };
+        self.begin_business_date(target, before);
         reply(self, LoanStatus::Created, true, loans)
     }
 
@@ -131,7 +137,7 @@ impl Book {
             && self.behaviour().books_changes_on_skipped_days()
         {
             self.loans.business_date = Some(previous_day);
-            self.begin_day(previous_day, timestamp);
+            self.begin_business_date(previous_day, timestamp);
         }
     }
 
@@ -140,14 +146,14 @@ impl Book {
     fn next_day_to_start(&mut self) -> Option<Day> {
         let wakes = self
             .loans
-            .first_wake()
+            .next_wake_date()
             .into_iter()
-            .chain(self.deposits.first_wake())
+            .chain(self.deposits.next_wake_date())
             .chain(self.purposes.first_remainder_date())
-            .chain(self.receivables.first_wake())
-            .chain(self.microfinance.first_wake())
+            .chain(self.receivables.earliest_claim_payment_date())
+            .chain(self.microfinance.first_day_end_work_date())
             .min();
-        let is_accruing = self.deposits.has_any()
+        let is_accruing = self.deposits.has_deposits()
             || self.receivables.has_discounts()
             || self.loans.products.values().any(|versions| !versions.accruals.is_idle());
         let tomorrow = self.loans.business_date.filter(|_| is_accruing).and_then(|today| today.plus_days(1));
@@ -197,7 +203,7 @@ impl Book {
             day: day.number(),
         };
         let posting = LoanChangeToPost { product_id, change, external: None, last_leg: None, tags: &marks };
-        let posted = self.post_change(&posting, TimestampPlacement::After(*timestamp), prefetch);
+        let posted = self.post_loan_change(&posting, TimestampPlacement::After(*timestamp), prefetch);
         *timestamp = posted.expect("only the bank posts to control accounts or uses its reserved ids");
     }
 
@@ -212,8 +218,8 @@ impl Book {
     ) -> usize {
         let slots = self.loans.take_loans_due_for_day_end(day, budget);
         let mut changes: BTreeMap<ProductId, Position> = BTreeMap::new();
-        let inputs = Precalculation::for_loans(&self.loans, &slots, day);
-        Precalculation::run_beside(inputs.as_ref(), |batches| {
+        let inputs = PrecalculationInputs::for_loans(&self.loans, &slots, day);
+        PrecalculationInputs::run_with_background_calculation(inputs.as_ref(), |batches| {
             for batch_slots in slots.chunks(LOANS_PER_BATCH) {
                 let batch = batches.next_batch();
                 for (index, slot) in batch_slots.iter().enumerate() {
@@ -240,7 +246,7 @@ impl Book {
     ) {
         self.day_end_item = Some(DayEndItem::Loan(slot).into());
         #[cfg(feature = "fault-injection")]
-        crate::fault_injection::fail_at_loan(self.loans.register.record(slot).id);
+        crate::fault_injection::fail_loan_if_injected(self.loans.register.record(slot).id);
         if self.reprice_or_requeue(slot, day, timestamp, prefetch) {
             return;
         }
@@ -248,7 +254,7 @@ impl Book {
         self.write_off_by_rule(slot, day, timestamp, prefetch);
         let total = changes.entry(self.loans.register.agreement(slot).product_id).or_default();
         self.roll_loan_forward((slot, precalculated), day, total);
-        self.schedule_relief(self.loans.register.record(slot).id, day);
+        self.schedule_provision_relief(self.loans.register.record(slot).id, day);
     }
 
     /// Rolls one loan forward to a day and adds the change in its position to `total`.
@@ -260,11 +266,18 @@ impl Book {
     ) {
         let Self { loans, accounts, .. } = self;
         let calculate = || loans.register.compact_loan(slot).map(|mut loan| loan.roll_forward(day));
-        let known = precalculated.and_then(|known| known.roll(loans.register.record(slot).compact_state()));
+        let known = precalculated
+            .and_then(|known| known.day_roll_if_unchanged(loans.register.record(slot).compact_state()));
         debug_assert!(known.is_none() || known == calculate().as_ref(), "a precalculated roll is exact");
         let calculated = if known.is_none() { calculate() } else { None };
         if let Some(CompactStep { change, compact, wakes_on, unbilled }) = known.or(calculated.as_ref()) {
-            loans.store_compact(slot, (compact, *wakes_on), change, (&unbilled.0, &unbilled.1), accounts);
+            loans.store_compact_state(
+                slot,
+                (compact, *wakes_on),
+                change,
+                (&unbilled.0, &unbilled.1),
+                accounts,
+            );
             return total.add(change);
         }
         let loan = loans.loan_at(slot, accounts).into_owned();
@@ -292,9 +305,9 @@ impl Book {
         let in_full = product.collects_in_full;
         let Some(yesterday) = day.plus_days(-1) else { return };
         let state = self.loans.register.record(slot).compact_state();
-        let known = precalculated.and_then(|known| known.due(state, self.loans.today()));
+        let known = precalculated.and_then(|known| known.amount_due_if_unchanged(state, self.loans.today()));
         debug_assert!(
-            known.is_none_or(|due| due == self.due_through(slot, yesterday)),
+            known.is_none_or(|due| due == self.unpaid_amount_due_through(slot, yesterday)),
             "the amount is exact"
         );
         if known.is_some_and(Money::is_zero) {
@@ -304,7 +317,7 @@ impl Book {
         if !available.is_positive() {
             return;
         }
-        let due = known.unwrap_or_else(|| self.due_through(slot, yesterday));
+        let due = known.unwrap_or_else(|| self.unpaid_amount_due_through(slot, yesterday));
         let amount = due.min(available);
         if !amount.is_positive() || (in_full && amount < due) {
             return;
@@ -368,7 +381,7 @@ impl Book {
     }
 
     /// Returns the unpaid amount of a loan that was due on or before a day.
-    pub(super) fn due_through(&self, slot: LoanSlot, day: Day) -> Money {
+    pub(super) fn unpaid_amount_due_through(&self, slot: LoanSlot, day: Day) -> Money {
         if let Some(loan) = self.loans.register.compact_loan(slot) {
             return loan.due_through_as_of(day, self.loans.today());
         }

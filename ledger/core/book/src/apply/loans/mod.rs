@@ -14,7 +14,7 @@ use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::command_batch::{AccountBatch, run};
 use crate::loan::codes::{CONTROL_CODE, EVENT_CODE};
-use crate::loan::command::{DECODE_INVARIANT, LoanCommand, LoanOrderDecoder, LoanReply};
+use crate::loan::command::{DECODE_INVARIANT_MESSAGE, LoanCommand, LoanOrderDecoder, LoanReply};
 use crate::loan::compact::PrecalculatedRepayment;
 use crate::loan::control::{Position, Role, control_account};
 use crate::loan::money::Money;
@@ -38,7 +38,7 @@ impl Book {
     ///
     /// # Panics
     /// Panics if the bytes are not a valid loan command. The log accepts only commands that decode.
-    pub(crate) fn apply_loans(
+    pub(crate) fn apply_encoded_loan_command(
         &mut self,
         body: &[u8],
         timestamp: Timestamp,
@@ -47,14 +47,14 @@ impl Book {
         if let Some(operations) = LoanOrderDecoder::from_body(body) {
             return LoanReply::Orders(self.apply_loan_operations(operations, timestamp, prefetch));
         }
-        match LoanCommand::decode(body).expect(DECODE_INVARIANT) {
+        match LoanCommand::decode(body).expect(DECODE_INVARIANT_MESSAGE) {
             LoanCommand::PutProduct(product) => {
                 let status = self.put_product(&product, timestamp, prefetch);
                 LoanReply::Product(Outcome { timestamp, status })
             }
             LoanCommand::Orders(_) => unreachable!("loan operations are handled above"),
             LoanCommand::DayEnd { through, loans_max } => {
-                LoanReply::DayEnd(self.day_end(through, loans_max, timestamp, prefetch))
+                LoanReply::DayEnd(self.apply_day_end_chunk(through, loans_max, timestamp, prefetch))
             }
         }
     }
@@ -66,7 +66,7 @@ impl Book {
         last: Timestamp,
         prefetch: &Prefetch,
     ) -> ProductStatus {
-        let status = self.loans.plan_product(product, &self.accounts);
+        let status = self.loans.check_product_registration(product, &self.accounts);
         if status == ProductStatus::ControlAccountExists {
             self.loans.blocked_products.insert(product.id);
         }
@@ -107,7 +107,7 @@ impl Book {
         loop {
             group.extend(operations.by_ref().take(LOANS_PER_PREFETCH));
             if group.is_empty() {
-                assert!(operations.is_at_end(), "{DECODE_INVARIANT}");
+                assert!(operations.is_at_end(), "{DECODE_INVARIANT_MESSAGE}");
                 return outcomes;
             }
             self.prefetch_operations(&group);
@@ -163,7 +163,7 @@ impl Book {
                 Ok(()) => {
                     let product_id = plan.product_id;
                     let has_posted = self.tail.next_number() > records;
-                    self.record_event(operation, plan, timestamp);
+                    self.record_event_in_loan_register(operation, plan, timestamp);
                     self.update_security_after(operation);
                     if !has_posted || !operation.act.operation().spec().is_recorded_as_transfers {
                         self.record_loan_event(operation, product_id, timestamp);
@@ -197,7 +197,7 @@ impl Book {
             *amount = Amount::new(1);
             return;
         };
-        let due = self.due_through(slot, on);
+        let due = self.unpaid_amount_due_through(slot, on);
         let agreement = self.loans.register.agreement(slot);
         let in_full = self.loans.product_at_version(agreement.product_id, agreement.version).collects_in_full;
         let borrower_slot = Some(self.loans.register.account_slot(slot)).filter(|_| account_id.is_zero());
@@ -224,7 +224,7 @@ impl Book {
         }
         let counted_spending =
             voluntary.map_or(0, |voluntary| u64::try_from(voluntary.amount.get()).unwrap_or(u64::MAX));
-        self.post_loan(operation, plan, counted_spending, (timestamp, prefetch))?;
+        self.post_loan_plan(operation, plan, counted_spending, (timestamp, prefetch))?;
         if let Some(voluntary) = &voluntary {
             self.count_voluntary_payment(voluntary, timestamp);
         }
@@ -235,7 +235,7 @@ impl Book {
     }
 
     /// Posts a plan's changes to the product's control accounts and to the external account.
-    fn post_loan(
+    fn post_loan_plan(
         &mut self,
         operation: &LoanOrder,
         plan: &LoanPlan,
@@ -263,7 +263,7 @@ impl Book {
             last_leg,
             tags: &marks,
         };
-        self.post_change(&posting, TimestampPlacement::Of(timestamp), prefetch)?;
+        self.post_loan_change(&posting, TimestampPlacement::Of(timestamp), prefetch)?;
         self.record_relief_reduction((plan.product_id, operation.loan_id), relief);
         Ok(())
     }
@@ -281,9 +281,9 @@ impl Book {
     }
 
     /// Records a posted event in the loan register.
-    fn record_event(&mut self, operation: &LoanOrder, plan: LoanPlan, timestamp: Timestamp) {
+    fn record_event_in_loan_register(&mut self, operation: &LoanOrder, plan: LoanPlan, timestamp: Timestamp) {
         let before = Timestamp::new(timestamp.get().saturating_sub(TIMESTAMPS_PER_EVENT));
-        self.begin_day(plan.today, self.loans.days.start_boundary(plan.today, before));
+        self.begin_business_date(plan.today, self.loans.days.last_timestamp_before_day(plan.today, before));
         let Self { loans, accounts, .. } = self;
         loans.business_date = Some(plan.today);
         let versions = loans.products.get_mut(&plan.product_id).expect("a planned event's product exists");
@@ -298,7 +298,13 @@ impl Book {
                     }
                 };
                 loans.register.append_event(slot, operation, (timestamp, loans.behaviour), accounts);
-                loans.store_compact(slot, (&compact, wakes_on), &plan.change, (&before, &after), accounts);
+                loans.store_compact_state(
+                    slot,
+                    (&compact, wakes_on),
+                    &plan.change,
+                    (&before, &after),
+                    accounts,
+                );
             }
             RegisterUpdate::Expanded { loan, evaluation: projection, reverses } => {
                 let existing = loans.register.slot_of(loan.id);
@@ -324,7 +330,7 @@ impl Book {
     }
 
     /// Returns the maximum amount by which an account can be debited.
-    pub(crate) fn debit_capacity(&self, slot: AccountSlot) -> u128 {
+    pub(crate) fn debit_amount_max(&self, slot: AccountSlot) -> u128 {
         let is_bounded = self.accounts.get(slot).flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         if is_bounded { self.spendable_amount(slot).to_amount().get() } else { u128::MAX }
     }

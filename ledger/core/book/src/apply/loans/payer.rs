@@ -61,7 +61,7 @@ impl Book {
             // A written-off loan is due in full.
             return None;
         } else {
-            (moved - self.due_through(loan, plan.today)).or_zero()
+            (moved - self.unpaid_amount_due_through(loan, plan.today)).or_zero()
         };
         let payee = control_account(plan.product_id, Role::Principal);
         voluntary.is_positive().then(|| VoluntaryPayment {
@@ -86,7 +86,7 @@ impl Book {
             return None;
         }
         let code = Code::new(CONTROL_CODE.saturating_add(u16::from(Role::Principal.number())));
-        view.first_violation(&PaymentToCheck {
+        view.first_violated_restriction(&PaymentToCheck {
             payer: (voluntary.payer, self.accounts.get(voluntary.payer)),
             payee: (voluntary.payee, Some(code)),
             amount: voluntary.amount,

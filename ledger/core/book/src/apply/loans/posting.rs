@@ -12,7 +12,9 @@ use crate::bank_ids::bank_generated_transfer_id;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command_batch::{InternalTransferBatch, plan_as_one_chain, run};
-use crate::loan::control::{Position, TransferLeg, legs_before_v5, legs_by_role, write_legs_for_change};
+use crate::loan::control::{
+    Position, TransferLeg, legs_before_v5, match_legs_in_role_order, write_legs_for_change,
+};
 use crate::loan::money::Money;
 use crate::loan::product::ProductId;
 use crate::loan::status::LoanStatus;
@@ -64,7 +66,7 @@ pub(super) enum TimestampPlacement {
 
 impl Book {
     /// Posts a change and returns the timestamp of its last transfer.
-    pub(super) fn post_change(
+    pub(super) fn post_loan_change(
         &mut self,
         posting: &LoanChangeToPost<'_>,
         timestamp: TimestampPlacement,
@@ -75,7 +77,7 @@ impl Book {
         let ledger = versions.current().ledger;
         let mut leg_buffer = core::mem::take(&mut self.leg_buffer);
         let build_legs = match self.loans.behaviour {
-            Behaviour::FIRST => legs_by_role,
+            Behaviour::FIRST => match_legs_in_role_order,
             before if !before.releases_suspended_income_by_type() => legs_before_v5,
             _newest => write_legs_for_change,
         };
@@ -174,7 +176,7 @@ impl Book {
         let rejection = outcomes.iter().map(|outcome| outcome.status).find(|status| {
             !matches!(status, CreateTransferStatus::Created | CreateTransferStatus::LinkedEventFailed)
         });
-        rejection.map_or(Ok(()), |status| Err(loan_status_of(status)))
+        rejection.map_or(Ok(()), |status| Err(loan_status_for_rejection(status)))
     }
 }
 
@@ -274,7 +276,7 @@ const LOAN_STATUS_BY_REJECTION: [(CreateTransferStatus, LoanStatus); 23] = {
     ]
 };
 
-fn loan_status_of(status: CreateTransferStatus) -> LoanStatus {
+fn loan_status_for_rejection(status: CreateTransferStatus) -> LoanStatus {
     let rejection = LOAN_STATUS_BY_REJECTION.iter().find(|(transfer, _)| *transfer == status);
     rejection
         .map(|(_, event)| *event)

@@ -25,7 +25,7 @@ pub(super) const LOANS_PER_BATCH: usize = 64;
 /// The number of batches by which the second thread may be ahead. They should stay in the CPU cache.
 const BATCHES_AHEAD_MAX: usize = 8;
 /// Fewer loans are not worth starting a thread for. With debug assertions, small tests cover this module too.
-const LOANS_MIN: usize = if cfg!(debug_assertions) { 2 } else { 1_024 };
+const PRECALCULATION_LOANS_MIN: usize = if cfg!(debug_assertions) { 2 } else { 1_024 };
 
 /// The results for one loan.
 pub(super) struct PrecalculatedLoan {
@@ -55,19 +55,23 @@ impl PrecalculatedLoan {
     }
 
     /// Returns the amount due, if the loan has this state on this business date.
-    pub(super) fn due(&self, state: Option<CompactLoanState>, today: Day) -> Option<Money> {
+    pub(super) fn amount_due_if_unchanged(
+        &self,
+        state: Option<CompactLoanState>,
+        today: Day,
+    ) -> Option<Money> {
         (Some(self.before) == state.map(|state| (state, today))).then_some(self.due)
     }
 
     /// Returns the roll to the next day, if the loan has this state after its collection.
-    pub(super) fn roll(&self, state: Option<CompactLoanState>) -> Option<&CompactStep> {
+    pub(super) fn day_roll_if_unchanged(&self, state: Option<CompactLoanState>) -> Option<&CompactStep> {
         let expected = self.collection.as_ref().map_or(&self.before.0, |collection| &collection.step.compact);
         (state.as_ref() == Some(expected)).then_some(&self.roll)
     }
 }
 
 /// Copies of everything that the second thread reads.
-pub(super) struct Precalculation {
+pub(super) struct PrecalculationInputs {
     /// Each loan's agreement and compact state. Expanded loans have none.
     loans: Vec<Option<(u32, CompactLoanState)>>,
     /// The terms and the origination behaviour of each agreement.
@@ -88,10 +92,10 @@ impl PrecalculatedBatches {
     }
 }
 
-impl Precalculation {
+impl PrecalculationInputs {
     /// Copies the inputs for rolling these loans to `day`. Returns `None` if that is not worthwhile.
     pub(super) fn for_loans(loans: &Loans, slots: &[LoanSlot], day: Day) -> Option<Self> {
-        let yesterday = day.plus_days(-1).filter(|_| slots.len() >= LOANS_MIN)?;
+        let yesterday = day.plus_days(-1).filter(|_| slots.len() >= PRECALCULATION_LOANS_MIN)?;
         let mut agreements = BTreeMap::new();
         let copy = |slot: &LoanSlot| {
             let record = loans.register.record(*slot);
@@ -115,7 +119,10 @@ impl Precalculation {
     }
 
     /// Runs `post` while a second thread calculates the results, if there are inputs and a thread can be started.
-    pub(super) fn run_beside<T>(inputs: Option<&Self>, post: impl FnOnce(PrecalculatedBatches) -> T) -> T {
+    pub(super) fn run_with_background_calculation<T>(
+        inputs: Option<&Self>,
+        post: impl FnOnce(PrecalculatedBatches) -> T,
+    ) -> T {
         let Some(inputs) = inputs else { return post(PrecalculatedBatches(None)) };
         thread::scope(|scope| {
             let (sender, batches) = sync_channel(BATCHES_AHEAD_MAX);
@@ -138,7 +145,7 @@ impl Precalculation {
         let mut loan = CompactLoan::load(*state, terms);
         let is_due = terms.auto_debit && loan.overdue_since(self.day).is_some();
         let due = match is_due {
-            true if state.as_of >= self.today => loan.due_through(self.yesterday),
+            true if state.as_of >= self.today => loan.amount_due_through(self.yesterday),
             true => loan.clone().due_through_as_of(self.yesterday, self.today),
             false => Money::ZERO,
         };

@@ -25,7 +25,7 @@ impl Book {
         let Some(applied_on) = self.apply_next_repricing(slot, day, timestamp, prefetch) else {
             return false;
         };
-        let next = self.loans.repricing_due(slot, &self.accounts);
+        let next = self.loans.next_repricing_date_of(slot, &self.accounts);
         let is_due = next.is_some_and(|due| applied_on < due && due < day)
             && self.loans.register.record(slot).wakes_on() == Some(day);
         if is_due {
@@ -42,7 +42,7 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> Option<Day> {
-        let due = self.loans.repricing_due(slot, &self.accounts).filter(|due| *due < day)?;
+        let due = self.loans.next_repricing_date_of(slot, &self.accounts).filter(|due| *due < day)?;
         let yesterday = day.plus_days(-1)?;
         let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));

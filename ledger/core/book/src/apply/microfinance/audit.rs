@@ -7,7 +7,7 @@ use crate::loan::money::Money;
 use crate::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice};
 use crate::loan::product::ProductId;
 use crate::loan::register::{BorrowerKey, customer_id_of};
-use crate::microfinance::view::TakingsSummary;
+use crate::microfinance::view::TakingsLoanSummary;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The control accounts that takings loans and provision relief post to.
@@ -21,7 +21,11 @@ const MICROFINANCE_CONTROL_ROLES: [Role; 6] = [
 ];
 
 /// Adds an amount to every slice that an open loan with this classification belongs to.
-fn add_to_slices(product: &mut ProductPortfolio, classification: (u32, Class, u8, bool), added: Slice) {
+fn add_to_portfolio_slices(
+    product: &mut ProductPortfolio,
+    classification: (u32, Class, u8, bool),
+    added: Slice,
+) {
     let (days_past_due, class, stage, is_non_accrual) = classification;
     let class = Class::ALL.iter().position(|candidate| *candidate == class);
     let age = AGEING.iter().position(|(_, last)| days_past_due <= *last);
@@ -39,7 +43,7 @@ fn add_to_slices(product: &mut ProductPortfolio, classification: (u32, Class, u8
     }
 }
 
-fn add_takings_loan(product: &mut ProductPortfolio, loan: &TakingsSummary) {
+fn add_takings_loan(product: &mut ProductPortfolio, loan: &TakingsLoanSummary) {
     product.drawn_loans = product.drawn_loans.saturating_add(1);
     product.drawn += loan.amount;
     let (year, month, _) = loan.disbursed_on.ymd();
@@ -59,7 +63,11 @@ fn add_takings_loan(product: &mut ProductPortfolio, loan: &TakingsSummary) {
         vintage.principal_past_due_30 += past_due(30);
         vintage.principal_past_due_90 += past_due(90);
         let added = Slice { loans: 1, principal: loan.principal, provision: loan.provision };
-        add_to_slices(product, (loan.days_past_due, loan.class, loan.stage, loan.is_non_accrual), added);
+        add_to_portfolio_slices(
+            product,
+            (loan.days_past_due, loan.class, loan.stage, loan.is_non_accrual),
+            added,
+        );
     }
 }
 
@@ -92,7 +100,11 @@ impl Book {
                 .secured_loan_summary(*id)
                 .map_or((0, Class::Normal, 1, false), |loan| loan.classification);
             let relief = Slice { provision: -security.relief, ..Slice::default() };
-            add_to_slices(product_portfolio_mut(&mut portfolio, security.product_id), classification, relief);
+            add_to_portfolio_slices(
+                product_portfolio_mut(&mut portfolio, security.product_id),
+                classification,
+                relief,
+            );
         }
         portfolio
     }
@@ -103,7 +115,7 @@ impl Book {
         let mut errors = Vec::new();
         let mut sums: BTreeMap<ProductId, Position> = BTreeMap::new();
         for loan in self.microfinance.accounts.values().flat_map(|account| &account.loans) {
-            sums.entry(loan.product_id).or_default().add(&loan.position());
+            sums.entry(loan.product_id).or_default().add(&loan.ledger_position());
             let mut expected = loan.clone();
             expected.update_fee_and_provision(
                 loan.as_of,
@@ -112,7 +124,7 @@ impl Book {
             let paid: Money = loan.periods.iter().map(|paid| paid.amount).sum();
             if paid != loan.repaid
                 || loan.amount_owed() < Money::ZERO
-                || expected.position() != loan.position()
+                || expected.ledger_position() != loan.ledger_position()
             {
                 errors
                     .push(format!("takings loan {}: posted position does not match its repayments", loan.id));

@@ -60,10 +60,10 @@ impl Book {
             - self.microfinance.remote.link_state(&link).called;
         let amount = self.uncalled_arrears(&loan)?.min(callable);
         require(amount.is_positive(), Status::NothingToCall)?;
-        self.call_party(&loan, (link, amount), context)
+        self.call_payment_from_party(&loan, (link, amount), context)
     }
 
-    pub(super) fn call_group(
+    pub(super) fn call_group_guarantee(
         &mut self,
         ids: (AccountId, LoanId),
         (mut after, prefetch): (Timestamp, &Prefetch),
@@ -81,19 +81,19 @@ impl Book {
         let mut result = Err(Status::NothingToCall.into());
         for part in divide_among_members(self.uncalled_arrears(&loan)?, funds) {
             // The call has succeeded once any member has paid.
-            result = result.or(self.call_party(&loan, part, (after, prefetch)));
+            result = result.or(self.call_payment_from_party(&loan, part, (after, prefetch)));
             after = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
         }
         result
     }
 
-    fn call_party(
+    fn call_payment_from_party(
         &mut self,
         loan: &SecuredLoanSummary,
         (link, amount): (SecurityLink, Money),
         context: (Timestamp, &Prefetch),
     ) -> OperationResult {
-        if self.is_local(link.party) {
+        if self.is_local_account(link.party) {
             return self.repay_from_party(loan, (link, amount), context);
         }
         self.call_remote_party(link, amount);
@@ -108,7 +108,7 @@ impl Book {
         (link, amount): (SecurityLink, Money),
         (after, prefetch): (Timestamp, &Prefetch),
     ) -> OperationResult {
-        let is_local = self.is_local(link.party);
+        let is_local = self.is_local_account(link.party);
         let account_id = if is_local { link.party } else { control_account(loan.product_id, Role::Clearing) };
         let payer = self.accounts.slot_of(account_id).ok_or(AgreementStatus::AccountNotFound)?;
         let liability = self.guarantor_liability(&link).unwrap_or_default();
@@ -128,15 +128,15 @@ impl Book {
             require(status == LoanStatus::Created, AgreementStatus::Loan(status))?;
             self.microfinance.called_repayments.insert(id, (link, amount));
         }
-        self.record_clearing(link, amount);
-        self.record_call(link, liability, amount);
+        self.record_remote_party_clearing(link, amount);
+        self.record_guarantee_call_payment(link, liability, amount);
         Ok(())
     }
 
     /// Records that a loan took an amount from the clearing account, or returned it if it is negative. Does nothing
     /// for a party in this book.
-    fn record_clearing(&mut self, link: SecurityLink, amount: Money) {
-        if self.is_local(link.party) {
+    fn record_remote_party_clearing(&mut self, link: SecurityLink, amount: Money) {
+        if self.is_local_account(link.party) {
             return;
         }
         self.microfinance.remote.links.entry(link).or_default().applied += amount;
@@ -147,7 +147,7 @@ impl Book {
 
     /// Records a party's payment, or its reversal if the amount is negative. `liability` is the guarantor's
     /// liability before the loan changed.
-    fn record_call(&mut self, link: SecurityLink, liability: Money, amount: Money) {
+    fn record_guarantee_call_payment(&mut self, link: SecurityLink, liability: Money, amount: Money) {
         let debt = self.secured_loan_summary(link.loan_id).map_or(Money::ZERO, |loan| loan.debt);
         let Some(security) = self.microfinance.secured.get_mut(&link.loan_id) else { return };
         if link.role == PartyRole::Member {
@@ -168,9 +168,13 @@ impl Book {
         if let LoanAction::Reverse { event_id } = &operation.act
             && let Some((link, amount)) = self.microfinance.called_repayments.remove(event_id)
         {
-            self.record_clearing(link, -amount);
-            self.record_call(link, self.guarantor_liability(&link).unwrap_or_default(), -amount);
-            self.update_link(link);
+            self.record_remote_party_clearing(link, -amount);
+            self.record_guarantee_call_payment(
+                link,
+                self.guarantor_liability(&link).unwrap_or_default(),
+                -amount,
+            );
+            self.sync_remote_link(link);
         }
         self.update_security(operation.loan_id);
     }

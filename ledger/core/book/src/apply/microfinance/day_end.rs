@@ -15,7 +15,12 @@ use fen_terms::Day;
 
 impl Book {
     /// Processes at most `budget` loans at the start of a day and returns their number.
-    pub(crate) fn roll_microfinance(&mut self, day: Day, budget: usize, timestamp: &mut Timestamp) -> usize {
+    pub(crate) fn run_microfinance_day_end(
+        &mut self,
+        day: Day,
+        budget: usize,
+        timestamp: &mut Timestamp,
+    ) -> usize {
         for count in 0..budget {
             let state = &self.microfinance;
             if let Some((_, key)) = state.calendar.first().copied().filter(|(on, _)| *on <= day) {
@@ -28,7 +33,7 @@ impl Book {
                 self.microfinance.stale.remove(&(on, id));
                 // A loan that has moved to another shard is processed there.
                 if borrower.is_some() {
-                    *timestamp = self.post_relief(id, day, *timestamp);
+                    *timestamp = self.post_provision_relief(id, day, *timestamp);
                 }
             } else {
                 return count;
@@ -57,12 +62,12 @@ impl Book {
         if overdue.is_positive() && days_max.is_some_and(|days| days_past_due >= u32::from(days)) {
             last = self.post_takings_write_off(key, day, last);
         }
-        self.schedule_relief(id, day);
+        self.schedule_provision_relief(id, day);
         last
     }
 
     /// Posts the change in the part of a loan's provision that its cover makes unnecessary.
-    fn post_relief(&mut self, id: LoanId, day: Day, after: Timestamp) -> Timestamp {
+    fn post_provision_relief(&mut self, id: LoanId, day: Day, after: Timestamp) -> Timestamp {
         let relief = self.secured_loan_summary(id).map_or(Money::ZERO, |loan| {
             pro_rata(loan.provision, self.recognised_cover(&loan), loan.principal)
         });

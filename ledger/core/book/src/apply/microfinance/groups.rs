@@ -14,39 +14,39 @@ use std::collections::BTreeSet;
 
 impl Book {
     /// Iterates over the unpaid loans in this book that a group secures. Repaid ones may be retired.
-    fn group_loans(&self, leader: AccountId) -> impl Iterator<Item = SecuredLoanSummary> + '_ {
+    fn unpaid_group_loans(&self, leader: AccountId) -> impl Iterator<Item = SecuredLoanSummary> + '_ {
         let loans = self.microfinance.groups.get(&leader).into_iter().flat_map(|group| &group.loans);
         let owed = loans.filter(move |id| self.microfinance.secured.get(*id).is_some_and(|one| one.is_owed));
         owed.filter_map(move |id| {
-            self.secured_loan_summary(*id).filter(|loan| self.is_local(loan.account_id))
+            self.secured_loan_summary(*id).filter(|loan| self.is_local_account(loan.account_id))
         })
     }
 
     /// Checks that an account in this book can be in a leader's group.
-    pub(super) fn check_member(
+    pub(super) fn check_group_member(
         &self,
         leader: AccountId,
         member: AccountId,
         ledger: LedgerCode,
     ) -> Result<(), Status> {
-        let slot = self.eligible_account(member).ok();
+        let slot = self.eligible_account_slot(member).ok();
         slot.filter(|slot| self.accounts.get(*slot).ledger == ledger).ok_or(Status::MemberNotFound)?;
         let is_free = self.microfinance.group_leader_of(member).is_none_or(|other| other == leader);
         if is_free { Ok(()) } else { Err(Status::MemberIsInAGroup) }
     }
 
     pub(super) fn check_group_is_repaid(&self, leader: AccountId) -> Result<(), Status> {
-        let is_owed = self.group_loans(leader).any(|loan| loan.debt.is_positive());
+        let is_owed = self.unpaid_group_loans(leader).any(|loan| loan.debt.is_positive());
         if is_owed { Err(Status::GroupHasLoans) } else { Ok(()) }
     }
 
     pub(super) fn check_group_is_current(&self, leader: AccountId) -> Result<(), Status> {
-        let is_overdue = self.group_loans(leader).any(|loan| loan.overdue.is_positive());
+        let is_overdue = self.unpaid_group_loans(leader).any(|loan| loan.overdue.is_positive());
         if is_overdue { Err(Status::GroupInArrears) } else { Ok(()) }
     }
 
     pub(super) fn set_group(&mut self, leader: AccountId, others: &[AccountId]) -> OperationResult {
-        let ledger = self.accounts.get(self.eligible_account(leader)?).ledger;
+        let ledger = self.accounts.get(self.eligible_account_slot(leader)?).ledger;
         let members: Vec<AccountId> =
             if others.is_empty() { Vec::new() } else { [leader].iter().chain(others).copied().collect() };
         let previous = self.microfinance.group_members_of(leader).to_vec();
@@ -54,21 +54,21 @@ impl Book {
         let mut customers = BTreeSet::new();
         for member in &members {
             if !self.is_confirmed_remote(*member) {
-                self.check_member(leader, *member, ledger)?;
+                self.check_group_member(leader, *member, ledger)?;
             }
             require(customers.insert(customer_id_of(*member)), Status::MemberIsInAGroup)?;
         }
         if previous.iter().any(|member| !members.contains(member)) {
             self.check_group_is_repaid(leader)?;
         }
-        self.publish_group(leader, &[previous.as_slice(), members.as_slice()].concat());
+        self.publish_group_change(leader, &[previous.as_slice(), members.as_slice()].concat());
         self.store_group(leader, members);
         Ok(())
     }
 
     /// Replaces a group's members, the leader first. Without members, the group is dissolved.
     pub(super) fn store_group(&mut self, leader: AccountId, members: Vec<AccountId>) {
-        let owed = self.group_loans(leader).filter(|loan| loan.debt.is_positive());
+        let owed = self.unpaid_group_loans(leader).filter(|loan| loan.debt.is_positive());
         let owed: BTreeSet<LoanId> = owed.map(|loan| loan.id).filter(|_| !members.is_empty()).collect();
         let state = &mut self.microfinance;
         let JointLiabilityGroup { members: previous, mut loans } =

@@ -13,7 +13,8 @@ use crate::microfinance::remote::{PartyCommitment, PartyRole, SecurityLink, Secu
 use crate::microfinance::security::{CollateralKey, LoanSecurity};
 use crate::microfinance::takings::percent_of;
 use crate::microfinance::view::{
-    AccountSecurityView, CollateralView, GuaranteeView, PledgeView, SecurityView, TakingsSummary, TakingsView,
+    AccountSecurityView, CollateralView, GuaranteeView, LoanSecurityView, PledgeView, TakingsLoanSummary,
+    TakingsLoanView,
 };
 use crate::quantity::{AccountId, LedgerCode};
 
@@ -57,7 +58,7 @@ impl Book {
     }
 
     /// Returns a takings loan's summary, unless it has moved to another shard.
-    fn takings_summary(&self, key: TakingsLoanKey) -> Option<TakingsSummary> {
+    fn takings_summary(&self, key: TakingsLoanKey) -> Option<TakingsLoanSummary> {
         let (loan, account) = (self.microfinance.loan(key), self.accounts.read(key.0));
         if !self.accounts.serves(account.id) {
             return None;
@@ -66,7 +67,7 @@ impl Book {
         let today = self.loans.today().max(loan.as_of);
         let (overdue, days_past_due) = loan.arrears(today);
         let is_written_off = loan.repaid_at_write_off.is_some();
-        Some(TakingsSummary {
+        Some(TakingsLoanSummary {
             id: loan.id,
             account_id: account.id,
             product_id: loan.product_id,
@@ -84,20 +85,20 @@ impl Book {
             provision: loan.provision,
             lost_principal: is_written_off.then(|| loan.principal_before_write_off()),
             recovered: loan.recovered_amount(),
-            next_due: loan.next_due(today),
+            next_due: loan.next_due_date_and_amount(today),
         })
     }
 
     /// Iterates over the takings loans of the customers that this book serves, in order of id.
-    pub fn takings_loans(&self) -> impl Iterator<Item = TakingsSummary> + '_ {
+    pub fn takings_loans(&self) -> impl Iterator<Item = TakingsLoanSummary> + '_ {
         self.microfinance.by_id.values().filter_map(|key| self.takings_summary(*key))
     }
 
     /// Returns a takings loan as of the business date.
-    pub fn takings_loan(&self, id: LoanId) -> Option<TakingsView> {
+    pub fn takings_loan(&self, id: LoanId) -> Option<TakingsLoanView> {
         let key = *self.microfinance.by_id.get(&id)?;
         let loan = self.microfinance.loan(key);
-        Some(TakingsView {
+        Some(TakingsLoanView {
             summary: self.takings_summary(key)?,
             terms: loan.terms,
             fee_earned: loan.fee_earned,
@@ -107,13 +108,13 @@ impl Book {
             expected_payment: Money::from_minor(loan.amortisation.payment),
             expected_payments: loan.amortisation.payments,
             daily_rate: loan.amortisation.daily_rate(),
-            expected_annual_cost: loan.expected_cost(),
-            annual_cost: loan.actual_cost(self.loans.today()),
+            expected_annual_cost: loan.expected_annual_cost(),
+            annual_cost: loan.annual_cost_at_actual_pace(self.loans.today()),
         })
     }
 
     /// Returns an account's takings loans, oldest first.
-    pub fn takings_loans_of(&self, account: AccountId) -> Vec<TakingsView> {
+    pub fn takings_loans_of(&self, account: AccountId) -> Vec<TakingsLoanView> {
         let account =
             self.accounts.slot_of(account).and_then(|slot| self.microfinance.find_takings_account(slot));
         account
@@ -124,7 +125,7 @@ impl Book {
     }
 
     pub(super) fn secured_loan_summary(&self, id: LoanId) -> Option<SecuredLoanSummary> {
-        let Some(key) = self.microfinance.by_id.get(&id) else { return self.ordinary_exposure(id) };
+        let Some(key) = self.microfinance.by_id.get(&id) else { return self.ordinary_loan_summary(id) };
         let loan = self.takings_summary(*key)?;
         Some(SecuredLoanSummary {
             id,
@@ -140,7 +141,7 @@ impl Book {
         })
     }
 
-    fn ordinary_exposure(&self, id: LoanId) -> Option<SecuredLoanSummary> {
+    fn ordinary_loan_summary(&self, id: LoanId) -> Option<SecuredLoanSummary> {
         let (slot, loan) = (self.loans.register.slot_of(id)?, self.loans.view(id, &self.accounts)?);
         let (debt, overdue) = match (loan.state, loan.given_up) {
             (LoanState::WrittenOff, Some(lost)) => {
@@ -168,7 +169,7 @@ impl Book {
     }
 
     /// Returns the part of a guarantor's liability that is on hold in this book.
-    fn held_locally(&self, guarantor: AccountId, loan_id: LoanId, liability: Money) -> Money {
+    fn locally_held_liability(&self, guarantor: AccountId, loan_id: LoanId, liability: Money) -> Money {
         let restrictions = self.accounts.slot_of(guarantor).and_then(|slot| self.purposes.get(slot));
         let hold = restrictions.and_then(|restrictions| restrictions.holds.get(&loan_id));
         Money::from_minor(hold.map_or(0, |hold| hold.amount.get()).min(liability.to_amount().get()))
@@ -181,12 +182,12 @@ impl Book {
         loan_id: LoanId,
         liability: Money,
     ) -> Money {
-        let held = self.held_locally(guarantor, loan_id, liability);
+        let held = self.locally_held_liability(guarantor, loan_id, liability);
         self.accounts.slot_of(guarantor).map_or(Money::ZERO, |slot| held.min(self.free_funds(slot, held)))
     }
 
     /// Returns the amount that a party on another shard last reported as available.
-    fn reported_available(&self, loan_id: LoanId, party: AccountId, role: PartyRole) -> Option<Money> {
+    fn reported_available_amount(&self, loan_id: LoanId, party: AccountId, role: PartyRole) -> Option<Money> {
         let LoanSecurity { borrower, product_id, .. } = *self.microfinance.secured.get(&loan_id)?;
         self.microfinance
             .remote
@@ -196,10 +197,12 @@ impl Book {
 
     /// Returns the part of a guarantor's liability that their held savings cover, on whichever shard they are.
     pub(super) fn callable_amount(&self, guarantor: AccountId, loan_id: LoanId, liability: Money) -> Money {
-        if self.is_local(guarantor) {
+        if self.is_local_account(guarantor) {
             return self.local_callable_amount(guarantor, loan_id, liability);
         }
-        self.reported_available(loan_id, guarantor, PartyRole::Guarantor).unwrap_or(liability).min(liability)
+        self.reported_available_amount(loan_id, guarantor, PartyRole::Guarantor)
+            .unwrap_or(liability)
+            .min(liability)
     }
 
     /// Returns a loan's cover from guarantees and from collateral.
@@ -233,8 +236,8 @@ impl Book {
             loan_id,
             guarantor_account_id: guarantor,
             amount: guarantee.amount,
-            held: if self.is_local(guarantor) {
-                self.held_locally(guarantor, loan_id, guarantee.held)
+            held: if self.is_local_account(guarantor) {
+                self.locally_held_liability(guarantor, loan_id, guarantee.held)
             } else {
                 self.callable_amount(guarantor, loan_id, guarantee.held)
             },
@@ -245,7 +248,7 @@ impl Book {
     /// Describes a guarantee for a loan on another shard.
     fn remote_guarantee_view(&self, PartyCommitment { link, applied }: &PartyCommitment) -> GuaranteeView {
         let SecurityLinkRequest { amount, held, paid: called, .. } = *applied;
-        let held = self.held_locally(link.party, link.loan_id, held);
+        let held = self.locally_held_liability(link.party, link.loan_id, held);
         GuaranteeView { loan_id: link.loan_id, guarantor_account_id: link.party, amount, held, called }
     }
 
@@ -264,7 +267,7 @@ impl Book {
         let security = self.microfinance.secured.get(&loan_id)?;
         let amount = *security.pledges.get(&key)?;
         let cover = if security.is_owed {
-            let reported = self.reported_available(loan_id, key.0, PartyRole::Owner(key.1));
+            let reported = self.reported_available_amount(loan_id, key.0, PartyRole::Owner(key.1));
             reported.unwrap_or_else(|| self.microfinance.pledge_cover(key, amount)).min(amount)
         } else {
             Money::ZERO
@@ -273,11 +276,11 @@ impl Book {
     }
 
     /// Returns the security of a loan of either kind, which may be empty, or `None` if there is no such loan.
-    pub fn loan_security(&self, id: LoanId) -> Option<SecurityView> {
+    pub fn loan_security(&self, id: LoanId) -> Option<LoanSecurityView> {
         let (loan, unsecured) = (self.secured_loan_summary(id)?, LoanSecurity::default());
         let security = self.microfinance.secured.get(&id).unwrap_or(&unsecured);
         let (held, pledged) = self.guarantee_and_collateral_cover(id, security);
-        Some(SecurityView {
+        Some(LoanSecurityView {
             loan_id: id,
             product_id: loan.product_id,
             account_id: loan.account_id,

@@ -121,7 +121,9 @@ impl Book {
             }
             Action::SetGroup { members } => self.set_group(account, members),
             Action::SecureByGroup { loan_id } => self.secure_by_group((account, *loan_id)),
-            Action::CallGroup { loan_id, .. } => self.call_group((account, *loan_id), (after, prefetch)),
+            Action::CallGroup { loan_id, .. } => {
+                self.call_group_guarantee((account, *loan_id), (after, prefetch))
+            }
             Action::SetCoverPolicy { product_id, policy } => self.set_cover_policy(*product_id, *policy),
             Action::Message(message) => {
                 self.receive_security_message(account, message, (after, prefetch));

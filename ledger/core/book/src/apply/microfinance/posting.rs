@@ -117,7 +117,7 @@ impl Book {
         if reduction.is_zero() {
             return;
         }
-        self.microfinance.reduce_relief(id, reduction);
+        self.microfinance.reduce_provision_relief(id, reduction);
         let versions = self.loans.products.get_mut(&product_id).expect("a loan's product is in the catalog");
         versions.settled[Role::Provision] -= reduction;
         versions.settled[Role::ProvisionExpense] += reduction;
@@ -131,7 +131,7 @@ impl Book {
         details: PostingDetails,
         change: &dyn Fn(&mut TakingsLoan),
     ) -> Timestamp {
-        let before = self.microfinance.loan(key).position();
+        let before = self.microfinance.loan(key).ledger_position();
         self.post_takings_loan(key, &before, details, change)
     }
 
@@ -152,9 +152,9 @@ impl Book {
             &self.loans.product_at_version(loan.product_id, loan.product_version).classes,
         );
         let (ids, wakes_on) = ((loan.product_id, loan.id), loan.wakes_on);
-        let mut difference = loan.position().since(before);
+        let mut difference = loan.ledger_position().since(before);
         let repaid = details.external.map_or(Money::ZERO, |(_, amount)| amount.or_zero());
-        account.update_intervals(details.after, repaid);
+        account.update_repayment_intervals(details.after, repaid);
         if wakes_on != woke_on {
             if let Some(day) = woke_on {
                 self.microfinance.calendar.remove(&(day, key));
@@ -163,7 +163,7 @@ impl Book {
         }
         let relief =
             self.microfinance.deduct_relief_from_release(ids.1, &mut difference, &|| provision_before);
-        self.microfinance.reduce_relief(ids.1, relief);
+        self.microfinance.reduce_provision_relief(ids.1, relief);
         let last = self.post_to_product(ids, &difference, details);
         self.update_security(ids.1);
         last

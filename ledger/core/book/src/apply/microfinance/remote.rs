@@ -7,7 +7,9 @@ mod party;
 use crate::agreement::command::{AgreementAction, AgreementOrder};
 use crate::book::Book;
 use crate::loan::order::LoanId;
-use crate::microfinance::remote::{PartyCommitmentKey, PartyRole, SecurityLink, SecurityPayload as Payload};
+use crate::microfinance::remote::{
+    PartyCommitmentKey, PartyRole, SecurityLink, SecurityMessagePayload as Payload,
+};
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus, SecurityMessage};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
@@ -24,13 +26,13 @@ fn reply_payload(result: Result<(), MicrofinanceStatus>) -> Payload {
 
 impl Book {
     /// Returns whether this book has and serves an account.
-    pub(super) fn is_local(&self, account: AccountId) -> bool {
+    pub(super) fn is_local_account(&self, account: AccountId) -> bool {
         self.accounts.slot_of(account).is_some()
     }
 
     /// Returns whether another shard has confirmed that it has an account.
     pub(super) fn is_confirmed_remote(&self, account: AccountId) -> bool {
-        !self.is_local(account) && self.microfinance.remote.confirmed.contains(&account)
+        !self.is_local_account(account) && self.microfinance.remote.confirmed.contains(&account)
     }
 
     /// Applies a message that is addressed to an account. One that is outdated or misdirected has no effect.
@@ -40,7 +42,7 @@ impl Book {
         SecurityMessage { from, payload }: &SecurityMessage,
         context: (Timestamp, &Prefetch),
     ) {
-        if !self.accounts.serves(to) || self.is_local(*from) {
+        if !self.accounts.serves(to) || self.is_local_account(*from) {
             return;
         }
         match payload {
@@ -51,7 +53,7 @@ impl Book {
                 self.fulfil_request(*link, *request, context.0);
             }
             Payload::Report(link, report) if (link.party, link.borrower) == (*from, to) => {
-                self.receive_report(*link, *report, context);
+                self.receive_link_report(*link, *report, context);
             }
             Payload::Group(version, members) if members.first().is_none_or(|leader| leader == from) => {
                 let known = self.microfinance.remote.group_versions.entry(*from).or_default();
@@ -79,16 +81,16 @@ impl Book {
     /// confirm before it is submitted. Returns `None` if the operation's account has moved to another shard.
     pub fn security_replies(&self, operation: &AgreementOrder) -> Option<Vec<AgreementOrder>> {
         let to = Some(operation.account_id).filter(|account| self.accounts.serves(*account))?;
-        let Some(action) = operation.act.microfinance() else { return Some(Vec::new()) };
+        let Some(action) = operation.act.as_microfinance() else { return Some(Vec::new()) };
         let Some(SecurityMessage { from, payload }) = action.message() else {
             return Some(self.security_inquiries(to, action).unwrap_or_default());
         };
         let reply = match payload {
             Payload::Outbox(loan_id) => return Some(self.outbox_for_account_and_loan(to, *loan_id)),
-            Payload::Inquiry(link, amount) => reply_payload(self.check_party(link, *amount)),
+            Payload::Inquiry(link, amount) => reply_payload(self.check_security_party(link, *amount)),
             Payload::ArrearsInquiry(leader) => reply_payload(self.check_group_is_current(*leader)),
             Payload::GroupInquiry { ledger, is_member, has_leavers } => {
-                let may_join = if *is_member { self.check_member(*from, to, *ledger) } else { Ok(()) };
+                let may_join = if *is_member { self.check_group_member(*from, to, *ledger) } else { Ok(()) };
                 reply_payload(may_join.and(if *has_leavers {
                     self.check_group_is_repaid(*from)
                 } else {
@@ -135,19 +137,21 @@ impl Book {
 
     fn request_message(&self, link: &SecurityLink) -> Option<AgreementOrder> {
         let payload = Payload::Request(*link, self.microfinance.remote.link_state(link).request);
-        self.is_local(link.borrower).then(|| message_delivery_operation(link.borrower, link.party, payload))
+        self.is_local_account(link.borrower)
+            .then(|| message_delivery_operation(link.borrower, link.party, payload))
     }
 
     fn group_message(&self, (leader, member): (AccountId, AccountId)) -> Option<AgreementOrder> {
         let payload =
             Payload::Group(self.group_version(leader), self.microfinance.group_members_of(leader).to_vec());
-        self.is_local(leader).then(|| message_delivery_operation(leader, member, payload))
+        self.is_local_account(leader).then(|| message_delivery_operation(leader, member, payload))
     }
 
     fn report_message(&self, key: &PartyCommitmentKey) -> Option<AgreementOrder> {
         let link = self.microfinance.remote.commitments.get(key)?.link;
         let payload = Payload::Report(link, self.link_report(&link));
-        self.is_local(link.party).then(|| message_delivery_operation(link.party, link.borrower, payload))
+        self.is_local_account(link.party)
+            .then(|| message_delivery_operation(link.party, link.borrower, payload))
     }
 
     fn group_version(&self, leader: AccountId) -> u64 {
@@ -155,8 +159,9 @@ impl Book {
     }
 
     /// Sends a changed group to those of its former and current members who are on other shards.
-    pub(super) fn publish_group(&mut self, leader: AccountId, members: &[AccountId]) {
-        let outdated: Vec<AccountId> = members.iter().copied().filter(|one| !self.is_local(*one)).collect();
+    pub(super) fn publish_group_change(&mut self, leader: AccountId, members: &[AccountId]) {
+        let outdated: Vec<AccountId> =
+            members.iter().copied().filter(|one| !self.is_local_account(*one)).collect();
         let version = self.group_version(leader).saturating_add(1);
         let remote = &mut self.microfinance.remote;
         if !outdated.is_empty() || version > 1 {

@@ -37,7 +37,7 @@ const TIMESTAMPS_PER_SALE_U64: u64 = 8;
 const _: () = assert!(TIMESTAMPS_PER_SALE == 8, "the two constants must be equal");
 
 /// The number of a transfer's timestamps that precede its own.
-const REFUND_TIMESTAMPS: u64 = 3;
+const REFUND_TIMESTAMP_COUNT: u64 = 3;
 
 /// The flags that an exact reversal cannot have.
 const INEXACT_REVERSAL_FLAGS: TransferFlags = TransferFlags::PENDING
@@ -72,10 +72,11 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         position: EventPosition,
     ) -> Result<Self::Plan, Outcome<B::Status>> {
         let transfer = &events[position.index];
-        let refund = if transfer.user_data_128 == 0 { None } else { plan_refund(view, transfer) };
+        let refund =
+            if transfer.user_data_128 == 0 { None } else { plan_sale_reversal_refund(view, transfer) };
         let refunded = refund.map(|(slot, refund)| {
             let mut overlay = view.overlay.cloned().unwrap_or_default();
-            overlay.repay_takings(view.book, slot, -refund.amount);
+            overlay.record_takings_repayment(view.book, slot, -refund.amount);
             overlay
         });
         let view = PlanningView { overlay: refunded.as_ref().or(view.overlay), ..view };
@@ -84,7 +85,7 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
 
     fn preview(overlay: &mut PlannedChainChanges, book: &Book, (plan, refund): &Self::Plan) {
         if let Some(refund) = refund {
-            overlay.repay_takings(book, plan.debit, -refund.amount);
+            overlay.record_takings_repayment(book, plan.debit, -refund.amount);
         }
         B::preview(overlay, book, plan);
         let is_safe = || book.has_safe_totals(plan.credit) && plan.record.amount.get() < SAFE_TOTAL_MAX;
@@ -93,13 +94,13 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         else {
             return;
         };
-        let (planned, may_reopen) = overlay.planned_takings(plan.credit);
+        let (planned, may_reopen) = overlay.planned_takings_repayment(plan.credit);
         let loans = account.loans.iter().filter(|loan| may_reopen || loan.amount_owed().is_positive());
         let share = loans.map(|loan| loan.share_of_credit(&plan.record)).max().unwrap_or_default();
         // After a refund in the chain, any of the loans may be owed again.
         let repayment =
             if may_reopen { share } else { share.min((account.total_owed() - planned).or_zero()) };
-        overlay.repay_takings(book, plan.credit, repayment);
+        overlay.record_takings_repayment(book, plan.credit, repayment);
     }
 
     fn timestamp((plan, _): &Self::Plan) -> Timestamp {
@@ -140,7 +141,10 @@ const fn is_posted(plan: &TransferPlan) -> bool {
 }
 
 /// Returns the borrower's account and the refund if a transfer reverses a sale that repaid a loan.
-fn plan_refund(view: PlanningView<'_>, transfer: &Transfer) -> Option<(AccountSlot, SaleReversalRefund)> {
+fn plan_sale_reversal_refund(
+    view: PlanningView<'_>,
+    transfer: &Transfer,
+) -> Option<(AccountSlot, SaleReversalRefund)> {
     let (book, payment) = (view.book, reversed_payment_id(transfer)?);
     let slot = book.accounts.slot_of(transfer.debit_account_id)?;
     let account = book.microfinance.find_takings_account(slot)?;
@@ -155,12 +159,13 @@ fn plan_refund(view: PlanningView<'_>, transfer: &Transfer) -> Option<(AccountSl
     let is_credit = |record: &&Transfer| record.credit_account_id == transfer.debit_account_id;
     let sale = posted.find_record(payment).filter(is_credit);
     let refund = match sale.or_else(|| posted.find_record(step_id(payment, Step::Leg)).filter(is_credit)) {
-        Some(sale) => account.refund_for(sale, book.spending_day(sale.timestamp)),
-        None if is_clearing(transfer.credit_account_id) => account.refund_for_unidentified(transfer),
+        Some(sale) => account.refund_for_sale(sale, book.spending_day(sale.timestamp)),
+        None if is_clearing(transfer.credit_account_id) => account.refund_for_unidentified_sale(transfer),
         None => None,
     }?;
     // Earlier refunds of the chain may already return a part of what the loan has received.
-    let (planned, _) = view.overlay.map_or((Money::ZERO, false), |overlay| overlay.planned_takings(slot));
+    let (planned, _) =
+        view.overlay.map_or((Money::ZERO, false), |overlay| overlay.planned_takings_repayment(slot));
     let amount = refund.amount.min(account.loans[refund.loan].repaid + planned.min(Money::ZERO));
     amount.is_positive().then_some((slot, SaleReversalRefund { amount, ..refund }))
 }
@@ -170,7 +175,7 @@ impl Book {
     /// [`Command::timestamp_count`] for transfers once the book has a takings loan, so a log owner must reserve
     /// this number.
     pub fn timestamp_count(&self, command: &Command<'_>) -> usize {
-        if self.microfinance.has_takings() {
+        if self.microfinance.has_takings_loans() {
             command.timestamp_count_with_takings()
         } else {
             command.timestamp_count()
@@ -179,7 +184,7 @@ impl Book {
 
     /// Returns the number of timestamps per transfer in this book.
     pub(crate) fn timestamps_per_transfer(&self) -> u64 {
-        if self.microfinance.has_takings() { TIMESTAMPS_PER_SALE_U64 } else { 1 }
+        if self.microfinance.has_takings_loans() { TIMESTAMPS_PER_SALE_U64 } else { 1 }
     }
 
     /// Runs a client's transfers, whose timestamps end at `last`.
@@ -191,10 +196,10 @@ impl Book {
     ) -> Vec<B::Output> {
         // Imported transfers bring their own timestamps and are not sales.
         let is_imported = events.first().is_some_and(|event| event.flags.contains(TransferFlags::IMPORTED));
-        if !self.microfinance.has_takings() || is_imported {
+        if !self.microfinance.has_takings_loans() || is_imported {
             return run::<B>(self, events, last, prefetch);
         }
-        let shifted = Timestamp::new(last.get().saturating_add(REFUND_TIMESTAMPS));
+        let shifted = Timestamp::new(last.get().saturating_add(REFUND_TIMESTAMP_COUNT));
         run::<BatchWithSalesRepayments<B>>(self, events, shifted, prefetch)
     }
 
@@ -212,11 +217,11 @@ impl Book {
         let is_unidentified =
             is_clearing(sale.debit_account_id) && sale.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
         let paid_on = (!is_unidentified).then(|| self.loans.today());
-        self.post_share(slot, SaleReversalRefund { loan: index, amount, paid_on }, sale.timestamp);
+        self.post_sale_share(slot, SaleReversalRefund { loan: index, amount, paid_on }, sale.timestamp);
     }
 
     /// Posts a share of a sale, described by the refund that would reverse it.
-    fn post_share(&mut self, slot: AccountSlot, share: SaleReversalRefund, after: Timestamp) {
+    fn post_sale_share(&mut self, slot: AccountSlot, share: SaleReversalRefund, after: Timestamp) {
         let (amount, day) = (share.amount, self.loans.today());
         if !amount.is_positive() || !self.has_safe_totals(slot) {
             return;
@@ -234,14 +239,15 @@ impl Book {
     fn post_refund(&mut self, reversal: &TransferPlan, refund: SaleReversalRefund) {
         let (slot, day) = (reversal.debit, self.loans.today());
         let amount = refund.amount.min(self.microfinance.loan((slot, refund.loan)).repaid);
-        let after = Timestamp::new(reversal.record.timestamp.get().saturating_sub(REFUND_TIMESTAMPS + 1));
+        let after =
+            Timestamp::new(reversal.record.timestamp.get().saturating_sub(REFUND_TIMESTAMP_COUNT + 1));
         let details =
             PostingDetails { external: Some((slot, -amount)), code: TAKINGS_REFUND_CODE, day, after };
         self.change_takings_loan((slot, refund.loan), details, &|loan: &mut TakingsLoan| {
             if refund.paid_on.is_none() {
                 loan.repaid_unidentified = (loan.repaid_unidentified - amount).or_zero();
             }
-            loan.refund(amount, refund.paid_on.unwrap_or(day));
+            loan.reverse_repayment(amount, refund.paid_on.unwrap_or(day));
         });
         if reversal.record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             let in_flight = &mut self.microfinance.account_mut(slot).refunds_in_flight;
@@ -259,7 +265,7 @@ impl Book {
         let refund = self.microfinance.account_mut(plan.debit).refunds_in_flight.remove(&plan.record.id);
         if let (Some(refund), BalanceEffect::Release { .. }) = (refund, plan.effect) {
             let amount = refund.amount.min(self.microfinance.loan((plan.debit, refund.loan)).amount_owed());
-            self.post_share(plan.debit, SaleReversalRefund { amount, ..refund }, plan.record.timestamp);
+            self.post_sale_share(plan.debit, SaleReversalRefund { amount, ..refund }, plan.record.timestamp);
         }
     }
 }

@@ -43,13 +43,13 @@ impl Book {
     #[inline]
     pub(crate) fn update_security(&mut self, id: LoanId) {
         if self.microfinance.secured.contains_key(&id) {
-            self.update_holds(id);
+            self.update_guarantee_holds(id);
         }
     }
 
     /// Adjusts the guarantors' holds to the loan's debt, and schedules its provision relief for day-end.
     #[cold]
-    fn update_holds(&mut self, id: LoanId) {
+    fn update_guarantee_holds(&mut self, id: LoanId) {
         let debt = self.secured_loan_summary(id).map_or(Money::ZERO, |exposure| exposure.debt);
         let Some(security) = self.microfinance.secured.get_mut(&id) else { return };
         let was_owed = core::mem::replace(&mut security.is_owed, debt.is_positive());
@@ -66,40 +66,40 @@ impl Book {
             self.schedule_relief_for_item(item);
         }
         for (guarantor, change) in changes {
-            self.change_hold(guarantor, id, change);
+            self.adjust_guarantee_hold(guarantor, id, change);
         }
         for link in links {
-            self.update_link(link);
+            self.sync_remote_link(link);
         }
-        self.schedule_relief(id, self.tomorrow());
+        self.schedule_provision_relief(id, self.next_business_date());
     }
 
-    pub(super) fn tomorrow(&self) -> Day {
+    pub(super) fn next_business_date(&self) -> Day {
         self.loans.today().plus_days(1).unwrap_or(Day::MAX)
     }
 
     /// Has day-end recalculate the provision relief of a loan, if it is secured, at the start of a day.
     #[inline]
-    pub(crate) fn schedule_relief(&mut self, id: LoanId, day: Day) {
+    pub(crate) fn schedule_provision_relief(&mut self, id: LoanId, day: Day) {
         if self.microfinance.secured.contains_key(&id) {
             self.microfinance.stale.insert((day, id));
         }
     }
 
     pub(super) fn schedule_relief_for_item(&mut self, key: CollateralKey) {
-        if self.is_local(key.0) {
+        if self.is_local_account(key.0) {
             self.microfinance.remote.queue_cover_reports(key);
         }
-        let day = self.tomorrow();
+        let day = self.next_business_date();
         let loans = self.microfinance.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
         self.microfinance.stale.extend(loans.map(|id| (day, *id)));
     }
 
     /// Changes a guarantee's hold by a difference, so that a part that the bank released stays released. Does
     /// nothing for a guarantor on another shard.
-    pub(super) fn change_hold(&mut self, guarantor: AccountId, loan_id: LoanId, change: Money) {
+    pub(super) fn adjust_guarantee_hold(&mut self, guarantor: AccountId, loan_id: LoanId, change: Money) {
         let Some(slot) = self.accounts.slot_of(guarantor).filter(|_| !change.is_zero()) else { return };
-        self.update_agreements(slot, |restrictions| {
+        self.update_account_restrictions(slot, |restrictions| {
             if restrictions.holds.len() >= HOLDS_MAX && !restrictions.holds.contains_key(&loan_id) {
                 return;
             }
@@ -118,7 +118,7 @@ impl Book {
         ledger: LedgerCode,
         amount: Money,
     ) -> Result<(), Status> {
-        let slot = self.eligible_account(link.party).ok();
+        let slot = self.eligible_account_slot(link.party).ok();
         let slot = slot.filter(|slot| self.accounts.get(*slot).ledger == ledger);
         let slot = slot.ok_or(Status::GuarantorNotFound)?;
         let holds = self.purposes.get(slot).map(|restrictions| &restrictions.holds);
@@ -134,7 +134,7 @@ impl Book {
     }
 
     /// Checks that an item in this book can secure a further amount.
-    pub(super) fn check_item(
+    pub(super) fn check_collateral_item(
         &self,
         key: CollateralKey,
         ledger: LedgerCode,
@@ -189,8 +189,8 @@ impl Book {
         let guarantee = security.and_then(|security| security.guarantees.remove(&guarantor));
         let guarantee = guarantee.ok_or(Status::GuaranteeNotFound)?;
         self.microfinance.guaranteed.remove(&(guarantor, loan.id));
-        self.change_hold(guarantor, loan.id, -guarantee.held);
-        self.update_link(loan.security_link(guarantor, PartyRole::Guarantor));
+        self.adjust_guarantee_hold(guarantor, loan.id, -guarantee.held);
+        self.sync_remote_link(loan.security_link(guarantor, PartyRole::Guarantor));
         self.update_security(loan.id);
         Ok(())
     }
@@ -202,7 +202,7 @@ impl Book {
         value: Amount,
     ) -> OperationResult {
         check_id(key.1)?;
-        self.eligible_account(key.0)?;
+        self.eligible_account_slot(key.0)?;
         let value = Money::from_amount(value).ok_or(Status::ValueOutOfRange)?;
         let today = self.loans.business_date.ok_or(Status::NoBusinessDate)?;
         if let Some(item) = self.microfinance.collateral.get(&key) {
@@ -233,7 +233,7 @@ impl Book {
         }
         require(loan.debt.is_positive(), Status::NothingOwed)?;
         if !self.is_confirmed_remote(key.0) {
-            self.check_item(key, loan.ledger, amount)?;
+            self.check_collateral_item(key, loan.ledger, amount)?;
         }
         require(
             pledges.is_none_or(|pledges| pledges.len() < SECURITIES_PER_LOAN_MAX),
@@ -259,8 +259,8 @@ impl Book {
         if let Some(item) = self.microfinance.collateral.get_mut(&key) {
             item.loans.remove(&loan.id);
         }
-        self.update_link(loan.security_link(key.0, PartyRole::Owner(key.1)));
-        self.schedule_relief(loan.id, self.tomorrow());
+        self.sync_remote_link(loan.security_link(key.0, PartyRole::Owner(key.1)));
+        self.schedule_provision_relief(loan.id, self.next_business_date());
         Ok(())
     }
 
@@ -274,7 +274,7 @@ impl Book {
         require(self.loans.product(product_id).is_some(), AgreementStatus::ProductNotFound)?;
         let previous = self.microfinance.policies.insert(product_id, policy);
         require(previous != Some(policy), AgreementStatus::Exists)?;
-        let day = self.tomorrow();
+        let day = self.next_business_date();
         let loans = self.microfinance.secured.iter();
         let loans = loans.filter(|(_, security)| security.is_owed && security.product_id == product_id);
         self.microfinance.stale.extend(loans.map(|(id, _)| (day, *id)));

@@ -32,7 +32,7 @@ pub(super) fn require_positive(amount: Amount) -> Result<Money, AgreementStatus>
 
 impl Book {
     /// Returns the slot of an open customer account that can hold a credit balance.
-    pub(super) fn eligible_account(&self, id: AccountId) -> Result<AccountSlot, AgreementStatus> {
+    pub(super) fn eligible_account_slot(&self, id: AccountId) -> Result<AccountSlot, AgreementStatus> {
         let slot = self.accounts.slot_of(id).ok_or(AgreementStatus::AccountNotFound)?;
         let flags = self.accounts.get(slot).flags;
         let is_closed = flags.contains(AccountFlags::CLOSED) || self.purposes.customers.is_closed(id);
@@ -63,7 +63,7 @@ impl Book {
             return Err(status.into());
         }
         let product = self.loans.product(product_id).ok_or(AgreementStatus::ProductNotFound)?;
-        let slot = self.eligible_account(account_id)?;
+        let slot = self.eligible_account_slot(account_id)?;
         let has_same_ledger = self.accounts.get(slot).ledger == product.ledger;
         require(has_same_ledger, AgreementStatus::AccountMustHaveTheProductsLedger)?;
         let today = self.loans.business_date.ok_or(Status::NoBusinessDate)?;
@@ -71,7 +71,7 @@ impl Book {
         let has_third_parties =
             !product.funders.is_empty() || product.subsidy.is_some() || product.compensation.is_some();
         require(!has_third_parties && product.limits.regions.is_empty(), Status::ProductNotForTakings)?;
-        require(!self.microfinance.is_owed_by(slot), Status::AccountHasATakingsLoan)?;
+        require(!self.microfinance.has_outstanding_takings_loan(slot), Status::AccountHasATakingsLoan)?;
         let amount = require_positive(terms.amount)?;
         if let Some(status) = self.first_exceeded_limit(product, account_id, amount, today) {
             return Err(AgreementStatus::Loan(status));
@@ -139,7 +139,7 @@ impl Book {
     }
 
     /// Finds a takings loan of an account.
-    fn takings_key(
+    fn find_takings_loan_key(
         &self,
         (account, loan_id): (AccountId, LoanId),
     ) -> Result<TakingsLoanKey, AgreementStatus> {
@@ -156,7 +156,7 @@ impl Book {
         amount: Amount,
         (after, prefetch): (Timestamp, &Prefetch),
     ) -> OperationResult {
-        let key = self.takings_key(ids)?;
+        let key = self.find_takings_loan_key(ids)?;
         let (loan, amount, today) =
             (self.microfinance.loan(key), require_positive(amount)?, self.loans.today());
         require(amount <= loan.amount_owed(), Status::ExceedsOwed)?;
@@ -172,7 +172,7 @@ impl Book {
                 repays_own_debt: true,
             };
             if let Some(status) =
-                (PlanningView { book: self, prefetch, overlay: None }).first_violation(&check)
+                (PlanningView { book: self, prefetch, overlay: None }).first_violated_restriction(&check)
             {
                 return Err(AgreementStatus::Payment(status));
             }
@@ -204,7 +204,7 @@ impl Book {
         ids: (AccountId, LoanId),
         after: Timestamp,
     ) -> OperationResult {
-        let key = self.takings_key(ids)?;
+        let key = self.find_takings_loan_key(ids)?;
         let loan = self.microfinance.loan(key);
         require(loan.repaid_at_write_off.is_none(), AgreementStatus::Exists)?;
         require(loan.amount_owed().is_positive(), Status::NothingOwed)?;

@@ -66,9 +66,9 @@ impl LatePenalty {
         // If the funds do not cover everything, both values are far below 2^64. Estimate, then adjust for
         // rounding.
         let denominator =
-            LateTerms::RATE_DENOMINATOR.saturating_add(self.terms.penalty_rate_numerator(self.days));
+            LateTerms::PENALTY_RATE_DENOMINATOR.saturating_add(self.terms.penalty_rate_numerator(self.days));
         let mut payable_max = money
-            .saturating_mul(LateTerms::RATE_DENOMINATOR)
+            .saturating_mul(LateTerms::PENALTY_RATE_DENOMINATOR)
             .checked_div(denominator)
             .unwrap_or(0)
             .min(amount);
@@ -110,9 +110,9 @@ impl Book {
         let mut used = 0_usize;
         let in_flight = self.receivables.in_flight_count();
         while used < budget {
-            let Some(claim_index) = self.receivables.next_due(starting_day) else { break };
+            let Some(claim_index) = self.receivables.next_due_claim(starting_day) else { break };
             self.day_end_item = Some(DayEndItem::Receivable(claim_index).into());
-            let parts = self.receivables.claim(claim_index).parts;
+            let parts = self.receivables.claim_at(claim_index).parts;
             // Each part needs at most two payments, plus one for the bank's parts after conversion to a loan.
             // The per-product loan accruals are posted afterwards.
             let needed = u64::from(parts).saturating_mul(3).saturating_add(TIMESTAMPS_PER_EVENT);
@@ -145,7 +145,7 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> bool {
-        let claim = *self.receivables.claim(claim_index);
+        let claim = *self.receivables.claim_at(claim_index);
         if self.accounts.slot_of(claim.debtor).is_none() {
             // The debtor has moved to another shard.
             return false;
@@ -179,11 +179,11 @@ impl Book {
                 amount: share,
                 price: share.saturating_add(penalty),
             };
-            let is_paid = self.pay_part(&due, on, timestamp, prefetch);
+            let is_paid = self.pay_claim_part(&due, on, timestamp, prefetch);
             let unpaid = if is_paid { amount.saturating_sub(share) } else { amount };
             let payer = self.receivables.guarantors_of(guarantor).next();
             if let Some(payer) = payer {
-                let amount = late.affordable_amount(self.payment_capacity(payer), unpaid);
+                let amount = late.affordable_amount(self.collectable_amount_max(payer), unpaid);
                 let price = amount.saturating_add(late.penalty_on(amount));
                 let recourse = ClaimPartPayment {
                     claim: claim_index,
@@ -194,11 +194,11 @@ impl Book {
                     amount,
                     price,
                 };
-                self.pay_part(&recourse, on, timestamp, prefetch);
+                self.pay_claim_part(&recourse, on, timestamp, prefetch);
             }
         }
         self.convert_unpaid_to_loan(claim_index, on, timestamp, prefetch);
-        self.receivables.claim(claim_index).outstanding > 0
+        self.receivables.claim_at(claim_index).outstanding > 0
     }
 
     /// Converts the unpaid parts held by the bank into a loan to the debtor, due the next day. It then
@@ -210,7 +210,7 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) {
-        let claim = *self.receivables.claim(claim_index);
+        let claim = *self.receivables.claim_at(claim_index);
         let Some(product) = self.loans.product(claim.product) else { return };
         let periods = (product.terms.periods.is_none() && product.terms.due_dates.is_none()).then_some(1);
         let terms = SpecifiedTerms { periods, first_due_on: on.plus_days(1), ..SpecifiedTerms::default() };
@@ -255,7 +255,7 @@ impl Book {
                 amount,
                 price: amount,
             };
-            self.pay_part(&due, on, timestamp, prefetch);
+            self.pay_claim_part(&due, on, timestamp, prefetch);
         }
     }
 
@@ -270,7 +270,7 @@ impl Book {
     /// Returns how much a debtor can pay towards a claim. Funds that were on hold when the claim was
     /// confirmed are excluded while the hold lasts.
     fn claim_payment_capacity(&self, claim: &Claim) -> u128 {
-        let payable_max = self.payment_capacity(claim.debtor);
+        let payable_max = self.collectable_amount_max(claim.debtor);
         let slot = self.accounts.slot_of(claim.debtor).filter(|_| claim.amount_on_hold() > 0);
         let held = slot.and_then(|slot| self.purposes.get(slot)).map_or(0, AccountRestrictions::total_held);
         let (Some(slot), true) = (slot, held > 0) else { return payable_max };
@@ -282,8 +282,8 @@ impl Book {
 
     /// Returns the maximum amount by which an account can be debited. For an account on another shard, the
     /// full amount is requested.
-    fn payment_capacity(&self, account: AccountId) -> u128 {
-        let capacity = |slot| self.debit_capacity(slot).saturating_sub(self.dues_in_flight_from(account));
+    fn collectable_amount_max(&self, account: AccountId) -> u128 {
+        let capacity = |slot| self.debit_amount_max(slot).saturating_sub(self.dues_in_flight_from(account));
         self.accounts.slot_of(account).map_or(u128::MAX, capacity)
     }
 
@@ -297,7 +297,7 @@ impl Book {
 
     /// Pays for a part, or reserves it until the gateway has made the cross-shard payment. Returns `false` if
     /// the payment is rejected.
-    fn pay_part(
+    fn pay_claim_part(
         &mut self,
         due: &ClaimPartPayment,
         on: Day,
@@ -308,7 +308,7 @@ impl Book {
             return false;
         }
         *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
-        let claim = *self.receivables.claim(due.claim);
+        let claim = *self.receivables.claim_at(due.claim);
         let is_local = |account| self.accounts.slot_of(account).is_some();
         let is_same_shard = is_local(due.holder) && is_local(due.payer);
         let id = if is_same_shard {
@@ -346,7 +346,7 @@ impl Book {
             state: if is_same_shard { 0 } else { FLAG_PAYMENT_IN_FLIGHT | value_dated },
             ..Assignment::default()
         });
-        self.reserve_parts(assignment, Some(due.guarantor));
+        self.reserve_claim_parts(assignment, Some(due.guarantor));
         if is_same_shard {
             self.complete_assignment(assignment, true);
             self.update_discounts(assignment);

@@ -47,7 +47,7 @@ impl Book {
             return None;
         }
         let code = self.accounts.slot_of(payee).map(|payee| self.accounts.get(payee).code);
-        PlanningView { book: self, prefetch, overlay: None }.first_violation(&PaymentToCheck {
+        PlanningView { book: self, prefetch, overlay: None }.first_violated_restriction(&PaymentToCheck {
             payer: (slot, self.accounts.get(slot)),
             payee: (payee, code),
             amount,
@@ -57,7 +57,7 @@ impl Book {
     }
 
     /// Counts a commitment as a payment. The amount that later falls due is not counted again.
-    pub(super) fn count_commitment(
+    pub(super) fn count_commitment_as_spending(
         &mut self,
         commitment: (AccountSlot, AccountId),
         amount: Amount,
@@ -92,10 +92,10 @@ impl Book {
     }
 
     /// Counts the recourse liability of a holder who has transferred a part.
-    pub(super) fn count_recourse(&mut self, request: &Passing, timestamp: Timestamp) {
+    pub(super) fn count_recourse_liability(&mut self, request: &Passing, timestamp: Timestamp) {
         let slot = self.accounts.slot_of(request.from).filter(|_| request.with_recourse);
         if let Some(slot) = slot {
-            self.count_commitment((slot, request.to), request.amount, timestamp);
+            self.count_commitment_as_spending((slot, request.to), request.amount, timestamp);
         }
     }
 
@@ -109,14 +109,17 @@ impl Book {
         (timestamp, prefetch): (Timestamp, &Prefetch),
     ) -> AgreementStatus {
         let rejected = self.assignment_rejection(request, (timestamp, prefetch));
-        let is_reversal =
-            || self.receivables.reversed_sale(&Assignment::for_sale(claim_index, request, price)).is_some();
+        let is_reversal = || {
+            self.receivables
+                .find_reversed_sale_payment(&Assignment::for_sale(claim_index, request, price))
+                .is_some()
+        };
         if let Some(rejected) = rejected.filter(|_| !is_reversal()) {
             return AgreementStatus::Payment(rejected);
         }
-        let status = self.sell_part(claim_index, request, price, timestamp, prefetch);
+        let status = self.sell_claim_part(claim_index, request, price, timestamp, prefetch);
         if status == AgreementStatus::Receivable(Status::Created) {
-            self.count_recourse(request, timestamp);
+            self.count_recourse_liability(request, timestamp);
         }
         status
     }

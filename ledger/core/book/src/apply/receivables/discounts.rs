@@ -47,8 +47,8 @@ impl Book {
             {
                 break;
             }
-            if *amount == 0 || self.post_discount(*holder, *amount, timestamp, prefetch) {
-                self.receivables.mark_posted(*holder, day);
+            if *amount == 0 || self.post_discount_income(*holder, *amount, timestamp, prefetch) {
+                self.receivables.mark_discount_posted(*holder, day);
             }
         }
         due.len() / PRODUCTS_PER_UNIT
@@ -65,7 +65,7 @@ impl Book {
 
     /// Posts one account's discount income. Returns `false` if the account is missing or rejects the transfer,
     /// in which case each day-end retries.
-    fn post_discount(
+    fn post_discount_income(
         &mut self,
         mut holder: AccountId,
         amount: i128,

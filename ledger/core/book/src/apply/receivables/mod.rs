@@ -63,8 +63,14 @@ impl Book {
                         if let Some(rejection) = self.assignment_rejection(passing, (timestamp, prefetch)) {
                             return AgreementStatus::Payment(rejection);
                         }
-                        self.assign_part(claim_index, passing, Hand::Passed, (Amount::ZERO, 0), timestamp);
-                        self.count_recourse(passing, timestamp);
+                        self.assign_claim_part(
+                            claim_index,
+                            passing,
+                            Hand::Passed,
+                            (Amount::ZERO, 0),
+                            timestamp,
+                        );
+                        self.count_recourse_liability(passing, timestamp);
                         Status::Created
                     }
                     Err(status) => status,
@@ -78,7 +84,7 @@ impl Book {
                     Err(status) => status,
                 }
             }
-            ReceivableAction::Settle { id, is_paid } => self.settle_receivable(*id, *is_paid),
+            ReceivableAction::Settle { id, is_paid } => self.settle_assignment_payment(*id, *is_paid),
         };
         AgreementStatus::Receivable(status)
     }
@@ -114,7 +120,7 @@ impl Book {
     }
 
     /// Returns the business date at a timestamp.
-    fn claim_day(&self, timestamp: Timestamp) -> Day {
+    fn business_date_at(&self, timestamp: Timestamp) -> Day {
         day_from_number(self.loans.days.day_of(timestamp).get())
     }
 
@@ -152,7 +158,7 @@ impl Book {
         let held =
             if self.behaviour().records_holds_at_confirmation() { self.amount_on_hold(slot) } else { 0 };
         let amount = request.amount.get();
-        let on = self.claim_day(timestamp).number();
+        let on = self.business_date_at(timestamp).number();
         let claim = Claim {
             id,
             amount,
@@ -178,7 +184,7 @@ impl Book {
             ..Assignment::default()
         });
         self.receivables.add_part(claim_index, (request.supplier, 0, 0), amount);
-        self.count_commitment(promise, request.amount, timestamp);
+        self.count_commitment_as_spending(promise, request.amount, timestamp);
         AgreementStatus::Receivable(Status::Created)
     }
 
@@ -196,7 +202,7 @@ impl Book {
             return Err(Status::ReceivableIdMustNotBeIntMax);
         }
         if let Some(claim_index) = self.receivables.find_claim_index(id) {
-            let existing = self.receivables.claim(claim_index);
+            let existing = self.receivables.claim_at(claim_index);
             let supplier = self.receivables.assignments_of(claim_index).next().map(|first| first.to);
             return Err(if (existing.debtor, supplier) != (debtor, Some(request.supplier)) {
                 Status::ExistsWithDifferentAccounts
@@ -229,7 +235,7 @@ impl Book {
         if request.late.product_id != 0 && product != Some(ledger) {
             return Err(Status::ProductNotFound);
         }
-        if request.due_on < self.claim_day(timestamp) {
+        if request.due_on < self.business_date_at(timestamp) {
             return Err(Status::DueOnMustNotPrecedeBusinessDate);
         }
         Ok((slot, ledger))
@@ -259,7 +265,7 @@ impl Book {
             return Err(self.existing_assignment_status(&existing, id, request, price));
         }
         let claim_index = self.receivables.find_claim_index(id).ok_or(Status::ReceivableNotFound)?;
-        let claim = self.receivables.claim(claim_index);
+        let claim = self.receivables.claim_at(claim_index);
         if !debtor.is_zero() && debtor != claim.debtor {
             return Err(Status::ReceivableOfAnotherDebtor);
         }
@@ -276,7 +282,7 @@ impl Book {
         if price.is_some_and(|price| price > request.amount) {
             return Err(Status::PriceExceedsAmount);
         }
-        if self.claim_day(timestamp).number() > claim.due_on {
+        if self.business_date_at(timestamp).number() > claim.due_on {
             return Err(Status::ReceivableIsOverdue);
         }
         match self.receivables.amount_held_by(claim_index, request.from) {
@@ -299,7 +305,7 @@ impl Book {
         let kind = if price.is_some() { Hand::Sold } else { Hand::Passed };
         if existing.has_state_flag(FLAG_PAYMENT_REJECTED) {
             Status::IdAlreadyFailed
-        } else if self.receivables.claim(existing.claim).id != id {
+        } else if self.receivables.claim_at(existing.claim).id != id {
             Status::ExistsWithDifferentReceivableId
         } else if (existing.from, existing.to) != (request.from, request.to) {
             Status::ExistsWithDifferentAccounts
@@ -315,7 +321,7 @@ impl Book {
     }
 
     /// Assigns a part to its new holder, or reserves it until its payment has arrived.
-    fn assign_part(
+    fn assign_claim_part(
         &mut self,
         claim_index: u32,
         request: &Passing,
@@ -331,12 +337,12 @@ impl Book {
             amount: request.amount.get(),
             price: price.get(),
             claim: claim_index,
-            on: self.claim_day(timestamp).number(),
+            on: self.business_date_at(timestamp).number(),
             kind: u16::from(kind.number()),
             state: state | recourse,
             ..Assignment::default()
         });
-        self.reserve_parts(assignment, None);
+        self.reserve_claim_parts(assignment, None);
         if state & FLAG_PAYMENT_IN_FLIGHT == 0 {
             self.complete_assignment(assignment, true);
             self.update_discounts(assignment);
@@ -348,7 +354,7 @@ impl Book {
         if !self.behaviour().accrues_receivable_discounts() {
             return;
         }
-        let existing = *self.receivables.assignment(assignment);
+        let existing = *self.receivables.assignment_at(assignment);
         let is_bank = [existing.from, existing.to]
             .map(|account| self.is_bank_account(account) || self.moved_holder_account(account).is_some());
         if existing.kind() == Some(Hand::Sold) && is_bank[1] {
@@ -357,7 +363,7 @@ impl Book {
         let may_cancel = is_bank[0] && self.behaviour().cancels_discount_of_reversed_sale();
         if may_cancel
             && existing.kind() == Some(Hand::Sold)
-            && self.receivables.reversed_sale(&existing).is_some()
+            && self.receivables.find_reversed_sale_payment(&existing).is_some()
         {
             self.receivables.mark_cancels_discount(assignment);
         }
@@ -365,8 +371,8 @@ impl Book {
     }
 
     /// Reserves the parts covered by an assignment, for all guarantors or for one.
-    pub(super) fn reserve_parts(&mut self, assignment: u32, guarantor: Option<u32>) {
-        let Assignment { claim, from, amount, .. } = *self.receivables.assignment(assignment);
+    pub(super) fn reserve_claim_parts(&mut self, assignment: u32, guarantor: Option<u32>) {
+        let Assignment { claim, from, amount, .. } = *self.receivables.assignment_at(assignment);
         let taken = self.receivables.remove_from_oldest_parts(
             claim,
             ClaimPartFilter { holder: from, guarantor, reserved_for: 0 },
@@ -379,8 +385,8 @@ impl Book {
 
     /// Transfers the reserved parts to their new holder, or returns them if the payment failed.
     pub(super) fn complete_assignment(&mut self, assignment: u32, is_paid: bool) {
-        let Assignment { claim, from, to, amount, .. } = *self.receivables.assignment(assignment);
-        let existing = *self.receivables.assignment(assignment);
+        let Assignment { claim, from, to, amount, .. } = *self.receivables.assignment_at(assignment);
+        let existing = *self.receivables.assignment_at(assignment);
         let selector =
             ClaimPartFilter { holder: from, guarantor: None, reserved_for: assignment.saturating_add(1) };
         for (guarantor, amount) in self.receivables.remove_from_oldest_parts(claim, selector, amount) {
@@ -399,12 +405,12 @@ impl Book {
                 }
                 _ => guarantor,
             };
-            let guarantor = self.receivables.guarantors_excluding(to, guarantor);
+            let guarantor = self.receivables.skip_holder_as_guarantor(to, guarantor);
             self.receivables.add_part(claim, (to, guarantor, 0), amount);
         }
     }
 
-    fn sell_part(
+    fn sell_claim_part(
         &mut self,
         claim_index: u32,
         request: &Passing,
@@ -415,10 +421,16 @@ impl Book {
         let created = AgreementStatus::Receivable(Status::Created);
         let is_local = |account| self.accounts.slot_of(account).is_some();
         if !is_local(request.from) || !is_local(request.to) {
-            self.assign_part(claim_index, request, Hand::Sold, (price, FLAG_PAYMENT_IN_FLIGHT), timestamp);
+            self.assign_claim_part(
+                claim_index,
+                request,
+                Hand::Sold,
+                (price, FLAG_PAYMENT_IN_FLIGHT),
+                timestamp,
+            );
             return created;
         }
-        let payment = self.sale_payment(&Assignment::for_sale(claim_index, request, price));
+        let payment = self.build_sale_payment(&Assignment::for_sale(claim_index, request, price));
         if let Some(sale) = reversed_payment_id(&payment) {
             // A sale's payment cannot be reversed on its own.
             self.payment_steps.insert(payment.id, PaymentStep::TakesBack(sale));
@@ -428,7 +440,7 @@ impl Book {
         match paid.first().map(|outcome| outcome.status) {
             // A ledger that is rebuilt from its feed sees the payment before the operation.
             Some(CreateTransferStatus::Created | CreateTransferStatus::Exists) => {
-                self.assign_part(claim_index, request, Hand::Sold, (price, 0), timestamp);
+                self.assign_claim_part(claim_index, request, Hand::Sold, (price, 0), timestamp);
                 created
             }
             Some(rejection) => AgreementStatus::Payment(rejection),
@@ -436,7 +448,7 @@ impl Book {
         }
     }
 
-    fn settle_receivable(&mut self, id: u128, is_paid: bool) -> Status {
+    fn settle_assignment_payment(&mut self, id: u128, is_paid: bool) -> Status {
         let Some((assignment_index, existing)) = self.receivables.find_assignment(id) else {
             return Status::NothingUnderWay;
         };
@@ -449,7 +461,7 @@ impl Book {
             // Two gateways paid concurrently, and the one that received a rejection reported first. The part
             // was paid for, so it belongs to the buyer.
             self.receivables.mark_delivered_late(assignment_index);
-            self.reserve_parts(assignment_index, None);
+            self.reserve_claim_parts(assignment_index, None);
             self.complete_assignment(assignment_index, true);
             self.update_discounts(assignment_index);
             return Status::Created;
@@ -462,7 +474,7 @@ impl Book {
             };
         }
         self.complete_assignment(assignment_index, is_paid);
-        self.receivables.complete_payment(assignment_index, is_paid);
+        self.receivables.record_payment_outcome(assignment_index, is_paid);
         if is_paid {
             self.update_discounts(assignment_index);
         }

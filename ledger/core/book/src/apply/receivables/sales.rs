@@ -16,10 +16,11 @@ use crate::transfer::Transfer;
 
 impl Book {
     /// Builds the payment for a sold part.
-    pub(crate) fn sale_payment(&self, sale: &Assignment) -> Transfer {
-        let claim = self.receivables.claim(sale.claim);
+    pub(crate) fn build_sale_payment(&self, sale: &Assignment) -> Transfer {
+        let claim = self.receivables.claim_at(sale.claim);
         let tracks_reversals = self.behaviour().tracks_reversed_sales();
-        let reversed = if tracks_reversals { self.receivables.reversed_sale(sale) } else { None };
+        let reversed =
+            if tracks_reversals { self.receivables.find_reversed_sale_payment(sale) } else { None };
         let (reference, rejected) =
             reversed.map_or((claim.id, 0), |(payment, rejected)| (payment.get(), rejected));
         Transfer {
@@ -47,7 +48,7 @@ impl Book {
             let AgreementAction::Receivable(order) = &order.act else { return None };
             let ReceivableAction::Sell { passing, price } = &order.act else { return None };
             let claim = self.receivables.find_claim_index(order.receivable_id)?;
-            Some(self.sale_payment(&Assignment::for_sale(claim, passing, *price)))
+            Some(self.build_sale_payment(&Assignment::for_sale(claim, passing, *price)))
         });
         payments.filter(|payment| reversed_payment_id(payment).is_some()).collect()
     }

@@ -11,7 +11,7 @@ impl Deposits {
     }
 
     /// Returns a deposit's tracked state.
-    pub(crate) fn paid_interest(&self, index: u32) -> Option<NonEarningInterestState> {
+    pub(crate) fn non_earning_interest_state(&self, index: u32) -> Option<NonEarningInterestState> {
         let reversals = self.details.reversals_of(index);
         self.value_days.get(index).map(|paid| NonEarningInterestState { reversals, ..paid })
     }
@@ -33,7 +33,7 @@ impl Deposits {
         index: u32,
         change: impl FnOnce(&mut NonEarningInterestState),
     ) -> bool {
-        let Some(mut paid) = self.paid_interest(index) else { return false };
+        let Some(mut paid) = self.non_earning_interest_state(index) else { return false };
         change(&mut paid);
         self.store_paid_interest(index, &paid);
         true
@@ -47,7 +47,7 @@ impl Deposits {
 
     /// Returns the part of a balance that is non-earning interest.
     pub(in crate::deposit) fn non_earning_interest(&self, index: u32, balance: i128) -> i128 {
-        let value_dated_balance = balance.saturating_sub(self.details.future_valued(index));
+        let value_dated_balance = balance.saturating_sub(self.details.future_valued_amount(index));
         self.value_days
             .non_earning_amount(index, value_dated_balance)
             .unwrap_or_else(|| self.record(index).idle)
@@ -65,7 +65,7 @@ impl Deposits {
     pub(in crate::deposit) fn begin_value_day(&mut self, index: u32, balance: i128, today: Day) {
         self.refresh_non_earning_interest(index, balance);
         if self.value_days.has_day_ended(index, today) {
-            let value_dated_balance = balance.saturating_sub(self.details.future_valued(index));
+            let value_dated_balance = balance.saturating_sub(self.details.future_valued_amount(index));
             self.update_paid_interest(index, |paid| paid.advance_to_day(today, value_dated_balance));
         }
     }

@@ -9,7 +9,7 @@ use crate::deposit::overdrafts::PastOverdrafts;
 use crate::deposit::paid_interest::NonEarningInterestState;
 use crate::deposit::product::DepositProduct;
 use crate::deposit::sweep::Sweeps;
-use crate::deposit::value_days::{PackedTable, ValueDays};
+use crate::deposit::value_days::{PackedValueDaysTable, ValueDays};
 use crate::error::RestoreError;
 use crate::pages::PageCopy;
 use crate::tables::{Table, TablePage};
@@ -87,7 +87,7 @@ impl Deposits {
         });
         writer.list(&extended, |writer, (position, product)| {
             writer.u32(to_u32(*position));
-            writer.extended_fields(product);
+            writer.extended_product_fields(product);
         });
         self.sweeps.write(writer);
         if has_details {
@@ -100,7 +100,11 @@ impl Deposits {
         }
     }
 
-    fn read_extensions(&mut self, reader: &mut FieldReader<'_>, mut value_days: PackedTable) -> Option<()> {
+    fn read_extensions(
+        &mut self,
+        reader: &mut FieldReader<'_>,
+        mut value_days: PackedValueDaysTable,
+    ) -> Option<()> {
         if reader.has_only_zeros() {
             return value_days.restore_len(0).then_some(());
         }
@@ -150,7 +154,7 @@ impl Deposits {
         bytes: &[u8],
         records: DepositTable,
         steps: ClosingBalanceTable,
-        value_days: PackedTable,
+        value_days: PackedValueDaysTable,
     ) -> Result<Self, RestoreError> {
         Self::read(bytes, records, steps, value_days).ok_or(RestoreError::Deposits)
     }
@@ -159,7 +163,7 @@ impl Deposits {
         bytes: &[u8],
         records: DepositTable,
         steps: ClosingBalanceTable,
-        value_days: PackedTable,
+        value_days: PackedValueDaysTable,
     ) -> Option<Self> {
         let mut deposits = Self { records, steps, ..Self::default() };
         let mut reader = FieldReader::new(bytes);

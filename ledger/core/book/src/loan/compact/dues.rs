@@ -24,10 +24,10 @@ impl CompactLoan<'_> {
     }
 
     /// Returns the date and unpaid amount of the first unsettled instalment due on or after `day`.
-    pub(crate) fn next_due(&mut self, day: Day) -> Option<(Day, Money)> {
+    pub(crate) fn next_due_date_and_amount(&mut self, day: Day) -> Option<(Day, Money)> {
         self.rows.calculate_through(0, day);
         let due_on = self.unsettled_instalments().map(|row| row.due).find(|due_on| *due_on >= day)?;
-        let earlier = self.due_through(due_on.plus_days(-1)?);
-        Some((due_on, self.due_through(due_on) - earlier))
+        let earlier = self.amount_due_through(due_on.plus_days(-1)?);
+        Some((due_on, self.amount_due_through(due_on) - earlier))
     }
 }

@@ -141,7 +141,7 @@ impl CompactTerms {
     }
 
     /// Returns the risk classification of a loan that is `days` days past due.
-    pub(super) fn risk_status(&self, days: u32) -> Classification {
+    pub(super) fn classify_days_past_due(&self, days: u32) -> Classification {
         Classification {
             days_past_due: days,
             class: self.classes.class(days),

@@ -101,7 +101,7 @@ fn principal_days(principal: Money, from: Day, to: Day) -> u128 {
 impl<'a> CompactLoan<'a> {
     /// Loads a compact state and calculates the instalments that it needs.
     pub(crate) fn load(compact: CompactLoanState, compact_terms: &'a CompactTerms) -> Self {
-        let mut rows = LazyInstalments::of(compact_terms, compact.principal, compact.disbursed_on);
+        let mut rows = LazyInstalments::for_loan(compact_terms, compact.principal, compact.disbursed_on);
         let settled = usize::from(compact.settled);
         rows.calculate_through(settled.saturating_add(1), compact.as_of);
         let mut sums = (Money::ZERO, Money::ZERO);
@@ -110,7 +110,7 @@ impl<'a> CompactLoan<'a> {
             sums.1 += row.interest;
         }
         let mut run = Self { compact, compact_terms, rows, settled: sums };
-        run.skip_settled();
+        run.skip_settled_instalments();
         run
     }
 
@@ -167,7 +167,7 @@ impl<'a> CompactLoan<'a> {
     }
 
     /// Advances past the instalments that are settled.
-    fn skip_settled(&mut self) {
+    fn skip_settled_instalments(&mut self) {
         while let Some(&row) = self.current_instalment()
             && self.outstanding(&row).total().is_zero()
         {
@@ -211,13 +211,13 @@ impl<'a> CompactLoan<'a> {
                     Component::Fee => {}
                 }
             }
-            self.skip_settled();
+            self.skip_settled_instalments();
         }
         Some(())
     }
 
     /// Returns the unpaid amount due on or before a day.
-    pub(crate) fn due_through(&mut self, day: Day) -> Money {
+    pub(crate) fn amount_due_through(&mut self, day: Day) -> Money {
         self.rows.calculate_through(0, day);
         let mut sum = Money::ZERO;
         for (index, row) in self.unsettled_instalments().take_while(|row| row.due <= day).enumerate() {
@@ -230,10 +230,10 @@ impl<'a> CompactLoan<'a> {
         sum
     }
 
-    /// Like [`Self::due_through`], with the penalty interest up to `today`.
+    /// Like [`Self::amount_due_through`], with the penalty interest up to `today`.
     pub(crate) fn due_through_as_of(mut self, day: Day, today: Day) -> Money {
         self.advance_to(today);
-        self.due_through(day)
+        self.amount_due_through(day)
     }
 
     /// Returns the penalty interest of an instalment after the current one.
@@ -327,8 +327,8 @@ impl<'a> CompactLoan<'a> {
     }
 
     /// Returns the next day on which the position changes without an event; see
-    /// [`next_change`](super::position::next_change).
-    pub(crate) fn next_change(&self) -> Option<Day> {
+    /// [`next_change_date`](super::position::next_change).
+    pub(crate) fn next_change_date(&self) -> Option<Day> {
         let as_of = self.compact.as_of;
         let billed = self.rows.iter().map(|row| row.due).find(|due| *due > as_of);
         let not_yet_late = self.unsettled_instalments().map(|row| row.due).find(|due| *due >= as_of);

@@ -71,7 +71,7 @@ pub(super) struct LazyInstalments<'a> {
 
 impl<'a> LazyInstalments<'a> {
     /// Creates the rows of a loan whose contract is known to be eligible, without calculating any yet.
-    pub(super) fn of(compact_terms: &'a CompactTerms, principal: Money, disbursed_on: Day) -> Self {
+    pub(super) fn for_loan(compact_terms: &'a CompactTerms, principal: Money, disbursed_on: Day) -> Self {
         let walk = compact_terms.plain.walk(to_schedule_money(principal), disbursed_on);
         Self {
             walk: walk.expect("the schedule was validated when the compact state was created"),

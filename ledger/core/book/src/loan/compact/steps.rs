@@ -74,7 +74,7 @@ impl CompactLoan<'_> {
         let may_settle = amount + self.compact.interest_paid >= self.compact.owed;
         if origination_behaviour.settles_on_sufficient_repayment()
             && may_settle
-            && amount > self.due_through(on)
+            && amount > self.amount_due_through(on)
         {
             return Ok(None);
         }
@@ -97,7 +97,7 @@ impl CompactLoan<'_> {
         CompactStep {
             change: self.control_account_position().since(&position),
             compact: self.compact,
-            wakes_on: self.next_change(),
+            wakes_on: self.next_change_date(),
             unbilled: (unbilled, self.unbilled_accrual()),
         }
     }

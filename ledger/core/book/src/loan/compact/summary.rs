@@ -29,7 +29,7 @@ impl CompactLoanState {
         let is_closed = usize::from(self.settled) >= ordinary.plain.row_count();
         let due = if is_closed { None } else { ordinary.plain.due_on(self.disbursed_on, self.settled) };
         let days = due.map_or(0, |due| due.days_until(today.max(self.as_of)));
-        let status = ordinary.risk_status(days.max(0).unsigned_abs());
+        let status = ordinary.classify_days_past_due(days.max(0).unsigned_abs());
         let rate = ordinary.classes.provision_of(status.class);
         CompactSummary { status, provision: accrual::calculate_provision(self.owed, rate), is_closed }
     }

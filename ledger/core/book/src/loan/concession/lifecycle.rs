@@ -62,14 +62,14 @@ impl LoanLifecycle<'_> {
 
     /// Returns the days past due that decide on non-accrual. Arrears that were waived count until the next
     /// repayment.
-    pub(crate) fn days_in_default(&self, as_of: Day) -> u32 {
+    pub(crate) fn days_past_due_for_non_accrual(&self, as_of: Day) -> u32 {
         let (days, waived) = (self.days_past_due(as_of), self.concessions.waived_days_past_due);
         if waived > days && self.outstanding().total().is_positive() { waived } else { days }
     }
 
     /// Waives principal that is not due yet, in a row of its own, and recalculates the instalments.
     fn waive_future_principal(&mut self, amount: Money, on: Day) -> Result<(), LoanStatus> {
-        let owed = self.principal_in_advance(on);
+        let owed = self.prepayable_principal(on);
         let Some(current) = self.current_instalment_index(on).filter(|_| amount <= owed) else {
             return Err(LoanStatus::ExceedsOwed);
         };
@@ -83,7 +83,7 @@ impl LoanLifecycle<'_> {
         .or_zero();
         self.freeze_interest_before(current, counts_from, accrued);
         self.movements.push((counts_from, amount));
-        let mut row = Row::new(self.next_key(), RowKind::Prepayment, on, on);
+        let mut row = Row::new(self.allocate_row_key(), RowKind::Prepayment, on, on);
         row.due.principal = amount;
         row.level = Level::Principal(amount);
         self.rows.push(row);
@@ -106,14 +106,14 @@ impl LoanLifecycle<'_> {
             return Err(LoanStatus::LoanSold);
         }
         let on = effect.on;
-        let (payoff, days_past_due) = (self.payoff(on), self.days_in_default(on));
+        let (payoff, days_past_due) = (self.payoff(on), self.days_past_due_for_non_accrual(on));
         if payment > payoff {
             return Err(LoanStatus::ExceedsOwed);
         }
         let before = self.rows.clone();
         // The loan is settled as if the payoff amount had arrived. The part that did not is then waived.
         let unused = self.settle_early(payoff, on, effect);
-        self.reprice_on_balance(on);
+        self.recalculate_interest_on_balance(on);
         self.assign_subsidy_to_rows();
         let mut shortfall = payoff - unused - payment;
         for component in FORGIVENESS_ORDER {
@@ -131,7 +131,7 @@ impl LoanLifecycle<'_> {
             let unpaid = self.rows.get(index).map_or(Parts::ZERO, Row::outstanding);
             self.waive_on_row(index, unpaid, days_past_due);
         }
-        self.add_overpaid(-shortfall, on);
+        self.add_overpayment(-shortfall, on);
         self.concessions.is_negotiated = true;
         Ok(())
     }

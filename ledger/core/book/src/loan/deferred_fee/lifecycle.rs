@@ -16,7 +16,7 @@ fn first_of_month(day: Day) -> Day {
 
 impl LoanLifecycle<'_> {
     /// Records the schedule over which the fee of the latest draw is earned.
-    pub(in crate::loan) fn schedule_fee(&mut self, fee: Money, on: Day) {
+    pub(in crate::loan) fn schedule_fee_amortisation(&mut self, fee: Money, on: Day) {
         if fee.is_positive() {
             let future = self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
             let instalments = future.map(|row| (row.due_on, row.outstanding().principal.or_zero())).collect();

@@ -27,7 +27,7 @@ pub(crate) struct BlobStore {
 }
 
 /// Returns the size of the entry that starts with these bytes, including its length field.
-fn stored_len(entry: &[u8]) -> Option<usize> {
+fn stored_entry_bytes(entry: &[u8]) -> Option<usize> {
     usize::try_from(u32::from_le_bytes(*entry.first_chunk::<4>()?)).ok()?.checked_add(4)
 }
 
@@ -50,7 +50,8 @@ impl BlobStore {
     /// Returns the lines of the entry at a position, or `None` if no valid entry can start there.
     pub(crate) fn entry_line_range(&self, position: u64) -> Option<Range<usize>> {
         let first = usize::try_from(position).ok().filter(|first| *first < self.lines.len())?;
-        let end = first.checked_add(stored_len(&self.lines.read(first).0)?.div_ceil(BLOB_LINE_BYTES))?;
+        let end =
+            first.checked_add(stored_entry_bytes(&self.lines.read(first).0)?.div_ceil(BLOB_LINE_BYTES))?;
         (end <= self.lines.len()).then_some(first..end)
     }
 
@@ -63,7 +64,7 @@ impl BlobStore {
         for line in lines {
             bytes.extend_from_slice(&self.lines.read(line).0);
         }
-        bytes.truncate(stored_len(&bytes)?);
+        bytes.truncate(stored_entry_bytes(&bytes)?);
         bytes.drain(..4);
         Some((bytes, next_position))
     }

@@ -50,13 +50,13 @@ const INDEX_VALUE_COUNT: u64 = 0xffff_ffff;
 
 /// Returns the value that represents a slot in the index in memory.
 #[inline]
-pub(super) fn index_value(slot: EventSlot) -> u32 {
+pub(super) fn slot_to_index_value(slot: EventSlot) -> u32 {
     u32::try_from(slot % INDEX_VALUE_COUNT).unwrap_or(0)
 }
 
 /// Returns the first slot from `first` on that an index value represents.
 #[inline]
-fn indexed_slot(first: EventSlot, value: u32) -> EventSlot {
+fn index_value_to_slot(first: EventSlot, value: u32) -> EventSlot {
     let distance =
         u64::from(value).saturating_add(INDEX_VALUE_COUNT).saturating_sub(first % INDEX_VALUE_COUNT);
     first.saturating_add(distance % INDEX_VALUE_COUNT)
@@ -101,17 +101,17 @@ impl LoanEventStore {
     }
 
     fn find_recent(&self, id: EventId) -> Option<EventSlot> {
-        if self.highest.are_all_below(id) {
+        if self.highest.is_above_recorded_ids(id) {
             return None;
         }
         let (hash, first) = (hash_of(id), to_event_slot(self.table.indexed));
         // The packed index keeps the values of ids that have been stored since.
         let is_match = |value| {
-            let slot = to_usize(indexed_slot(first, value));
+            let slot = to_usize(index_value_to_slot(first, value));
             slot < self.table.len() && self.table.read(slot).id == id
         };
         let found = self.index.find(hash, is_match).or_else(|| self.packed_index.find(hash, is_match));
-        found.map(|value| indexed_slot(first, value))
+        found.map(|value| index_value_to_slot(first, value))
     }
 
     /// Moves the ids of the commands below a slot from memory to the stored indexes.
@@ -119,7 +119,7 @@ impl LoanEventStore {
         let mut batches = [Vec::new(), Vec::new()];
         for index in self.table.indexed..end {
             let (id, slot) = (self.table.read(index).id, to_event_slot(index));
-            self.index.remove_if_present(hash_of(id), index_value(slot));
+            self.index.remove_if_present(hash_of(id), slot_to_index_value(slot));
             batches[usize::from(is_bank_id(id))].push((id, slot));
         }
         for (stored, batch) in self.table.ids.iter_mut().zip(batches) {
@@ -134,8 +134,8 @@ impl LoanEventStore {
         let flags: Vec<bool> = recent.map(|slot| is_cold(self.table.read(slot).loan)).collect();
         self.table.pack_cold_records(&|_, event| is_cold(event.loan));
         let first = to_event_slot(self.table.indexed);
-        let is_cold_value = |value| flags[to_usize(indexed_slot(first, value).saturating_sub(first))];
-        self.packed_index.take_from(&mut self.index, &is_cold_value);
+        let is_cold_value = |value| flags[to_usize(index_value_to_slot(first, value).saturating_sub(first))];
+        self.packed_index.take_cold_entries_from(&mut self.index, &is_cold_value);
     }
 
     /// Returns the bytes allocated for the records and their id index.
@@ -158,21 +158,21 @@ impl LoanEventStore {
     /// Reads a command whose fields are in the blob store.
     pub(super) fn read_from_blobs(&self, event: &EventRecord) -> LoanOrder {
         let read = self.blobs.read(event.amount);
-        let order = read.and_then(|(bytes, _)| FieldReader::new(&bytes).loan_order());
+        let order = read.and_then(|(bytes, _)| FieldReader::new(&bytes).read_loan_order());
         order.expect("the event blob store must contain only valid loan commands")
     }
 
     /// Writes a command to the blob store.
     pub(super) fn write_command_blob(&mut self, order: &LoanOrder) -> u64 {
         let mut writer = FieldWriter::default();
-        writer.loan_order(order);
+        writer.write_loan_order(order);
         self.blobs.write(&writer.bytes)
     }
 
     /// Adds a record.
     pub(super) fn add(&mut self, event: EventRecord) -> EventSlot {
         let slot = to_event_slot(self.table.push(event));
-        self.index.insert(hash_of(event.id), index_value(slot));
+        self.index.insert(hash_of(event.id), slot_to_index_value(slot));
         self.highest.record(event.id);
         slot
     }
@@ -191,8 +191,8 @@ mod tests {
     fn index_values_identify_slots_across_the_wrap() {
         for first in [0, 5, INDEX_VALUE_COUNT - 2, INDEX_VALUE_COUNT, 1 << 37] {
             for slot in [0, 1, 2, 3, 3_000_000_000].map(|distance| first + distance) {
-                assert_ne!(index_value(slot), u32::MAX);
-                assert_eq!(indexed_slot(first, index_value(slot)), slot);
+                assert_ne!(slot_to_index_value(slot), u32::MAX);
+                assert_eq!(index_value_to_slot(first, slot_to_index_value(slot)), slot);
             }
         }
     }

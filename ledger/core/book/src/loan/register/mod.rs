@@ -84,7 +84,7 @@ impl Default for LoanRegister {
 
 /// Whether a loan is a credit line.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum CreditLine {
+pub(crate) enum CreditLineState {
     /// The loan is not a credit line.
     None,
     /// An open credit line with this limit.
@@ -253,7 +253,7 @@ impl LoanRegister {
 
     /// Returns the slots of a loan's commands, newest first.
     pub(crate) fn event_slots(&self, slot: LoanSlot) -> impl Iterator<Item = EventSlot> {
-        core::iter::successors(self.record(slot).last_event(), |event| {
+        core::iter::successors(self.record(slot).last_event_slot(), |event| {
             self.events.record(*event).previous_slot()
         })
     }
@@ -295,25 +295,25 @@ impl LoanRegister {
     }
 
     /// Returns the slot of a loan's first command.
-    pub(crate) fn first_event(&self, slot: LoanSlot) -> Option<EventSlot> {
+    pub(crate) fn first_event_slot(&self, slot: LoanSlot) -> Option<EventSlot> {
         self.event_slots(slot).last()
     }
 
     /// Returns the loan's credit line state. A loan is a credit line if its first command opened one.
-    pub(crate) fn credit_line_of(&self, slot: LoanSlot, accounts: &Accounts) -> CreditLine {
-        let Some(first) = self.first_event(slot) else { return CreditLine::None };
+    pub(crate) fn credit_line_of(&self, slot: LoanSlot, accounts: &Accounts) -> CreditLineState {
+        let Some(first) = self.first_event_slot(slot) else { return CreditLineState::None };
         let event_record = self.events.record(first);
         if event_record.storage_form() != record::FORM_BLOB {
-            return CreditLine::None;
+            return CreditLineState::None;
         }
         let is_reversed = event_record.is_reversed != 0;
         let LoanAction::OpenLine(opening) = self.order_at(first, accounts).act else {
-            return CreditLine::None;
+            return CreditLineState::None;
         };
         if is_reversed {
-            return CreditLine::Cancelled;
+            return CreditLineState::Cancelled;
         }
-        Money::from_amount(opening.amount).map_or(CreditLine::None, CreditLine::Open)
+        Money::from_amount(opening.amount).map_or(CreditLineState::None, CreditLineState::Open)
     }
 
     /// Stores an accepted command as its loan's newest event.
@@ -327,21 +327,21 @@ impl LoanRegister {
         let record = *self.record(slot);
         let agreement = self.agreements.get(record.agreement);
         let account_id = accounts.get(record.account).id;
-        let mut event_record = EventRecord::with_previous(record.last_event());
+        let mut event_record = EventRecord::with_previous(record.last_event_slot());
         (event_record.id, event_record.timestamp) = (order.id, timestamp);
         (event_record.loan, event_record.on) = (slot, order.effective_on.get());
         if let LoanAction::Disburse(opening) = &order.act
-            && record.last_event().is_none()
+            && record.last_event_slot().is_none()
             && opening.account_id == account_id
             && opening.product_id == agreement.product_id
             && opening.terms == agreement.loan_terms
         {
-            event_record.set_form(record::FORM_FIRST_DRAW);
+            event_record.set_storage_form(record::FORM_FIRST_DRAW);
             event_record.amount = events::amount_to_u64(opening.amount);
         } else if let LoanAction::Repay { account_id: specified_account, amount, in_advance } = &order.act
             && (specified_account.is_zero() || *specified_account == account_id)
         {
-            event_record.set_form(record::FORM_REPAYMENT);
+            event_record.set_storage_form(record::FORM_REPAYMENT);
             event_record.amount = events::amount_to_u64(*amount);
             event_record.flags = u8::from(!specified_account.is_zero());
             event_record.in_advance = events::encode_in_advance(*in_advance);

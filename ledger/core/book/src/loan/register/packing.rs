@@ -14,7 +14,7 @@ impl LoanRegister {
         self.slots().filter(|slot| !self.has_moved_away(*slot))
     }
 
-    pub(crate) fn pack_moved(&mut self) {
+    pub(crate) fn pack_moved_loans(&mut self) {
         let mut has_moved = vec![false; self.len()];
         for (slot, record) in self.records.resident_records() {
             has_moved[slot] = record.has_moved_away();
@@ -23,7 +23,7 @@ impl LoanRegister {
         self.records.pack_cold_records(&|slot, _| has_moved[slot]);
         self.facts.pack_cold_records(&|slot, _| has_moved[slot]);
         self.events.pack_cold_events(&is_cold);
-        self.packed_index.take_from(&mut self.index, &is_cold);
+        self.packed_index.take_cold_entries_from(&mut self.index, &is_cold);
         self.borrowers.shrink_to_fit();
     }
 

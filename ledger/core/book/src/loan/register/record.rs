@@ -174,7 +174,7 @@ impl LoanRecord {
     }
 
     /// Returns the slot of the loan's newest event.
-    pub(crate) fn last_event(&self) -> Option<EventSlot> {
+    pub(crate) fn last_event_slot(&self) -> Option<EventSlot> {
         unpack_event_link(self.last_event, self.last_event_high)
     }
 
@@ -286,7 +286,7 @@ impl EventRecord {
     }
 
     /// Sets the storage form of a new record.
-    pub(crate) fn set_form(&mut self, form: u8) {
+    pub(crate) fn set_storage_form(&mut self, form: u8) {
         self.form |= form;
     }
 
@@ -318,13 +318,13 @@ mod tests {
     fn links_address_more_than_four_billion_events() {
         for slot in [0, 7, (1 << 32) - 2, (1 << 32) - 1, 1 << 32, (1 << EVENT_LINK_BITS) - 2] {
             let mut event = EventRecord::with_previous(Some(slot));
-            event.set_form(FORM_REPAYMENT);
+            event.set_storage_form(FORM_REPAYMENT);
             assert_eq!((event.previous_slot(), event.storage_form()), (Some(slot), FORM_REPAYMENT));
             let mut loan = LoanRecord::new(1, AccountSlot::ZERO, 0);
             loan.set_last_event(slot);
             loan.set_moved_away(true);
             loan.set_expanded(Money::ZERO, Day::MIN, Money::ZERO, Behaviour::NEWEST);
-            assert_eq!((loan.last_event(), loan.has_moved_away()), (Some(slot), true));
+            assert_eq!((loan.last_event_slot(), loan.has_moved_away()), (Some(slot), true));
         }
         assert_eq!(EventRecord::with_previous(None), EventRecord::default());
     }

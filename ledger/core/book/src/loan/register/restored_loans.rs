@@ -21,7 +21,7 @@ struct OpenLoan {
 
 /// The loans of one agreement.
 #[derive(Clone, Copy, Default)]
-struct AgreementUse {
+struct AgreementLoanSummary {
     open_loans: u32,
     has_compact_loan: bool,
 }
@@ -32,14 +32,14 @@ pub(super) struct RestoredLoans {
     open: Vec<OpenLoan>,
     expanded: Vec<LoanSlot>,
     /// By agreement number.
-    agreements: Vec<AgreementUse>,
+    agreements: Vec<AgreementLoanSummary>,
     has_invalid_agreement: bool,
     highest_account: Option<u32>,
     highest_event: Option<EventSlot>,
 }
 
 /// The state derived from all loans of a register.
-pub(super) struct DerivedState {
+pub(super) struct DerivedLoanState {
     /// The number of open loans of each product. Subtracting those in `additional` gives its borrower count.
     pub(super) open: BTreeMap<u128, u32>,
     /// Open loans whose borrower has an earlier open loan of the same product.
@@ -54,13 +54,13 @@ impl RestoredLoans {
     pub(super) fn add(&mut self, slot: LoanSlot, record: &LoanRecord, agreements_max: u64) {
         let LoanRecord { account, agreement, .. } = *record;
         self.highest_account = self.highest_account.max(Some(account.get()));
-        self.highest_event = self.highest_event.max(record.last_event());
+        self.highest_event = self.highest_event.max(record.last_event_slot());
         if u64::from(agreement) >= agreements_max {
             self.has_invalid_agreement = true;
             return;
         }
         if self.agreements.len() <= to_usize(agreement) {
-            self.agreements.resize(to_usize(agreement).saturating_add(1), AgreementUse::default());
+            self.agreements.resize(to_usize(agreement).saturating_add(1), AgreementLoanSummary::default());
         }
         let usage = &mut self.agreements[to_usize(agreement)];
         if record.principal_towards_limits().is_positive() {
@@ -81,7 +81,7 @@ impl RestoredLoans {
         agreements: &InternedLoanAgreements,
         (accounts, event_count): (&Accounts, EventSlot),
         borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
-    ) -> Option<(OpenLoansByBorrower, DerivedState)> {
+    ) -> Option<(OpenLoansByBorrower, DerivedLoanState)> {
         let is_valid = !self.has_invalid_agreement
             && self.agreements.len() <= agreements.len()
             && self.highest_account.is_none_or(|account| to_usize(account) < accounts.len())
@@ -109,6 +109,6 @@ impl RestoredLoans {
         };
         let open_loans = self.open.iter().enumerate().map(with_borrower);
         let (borrowers, additional) = OpenLoansByBorrower::restore(open_loans, borrower_of);
-        Some((borrowers, DerivedState { open, additional, expanded: self.expanded }))
+        Some((borrowers, DerivedLoanState { open, additional, expanded: self.expanded }))
     }
 }

@@ -29,7 +29,7 @@ pub(super) fn to_slot(index: usize) -> LoanSlot {
     LoanSlot::try_from(index).expect("a shard holds fewer than 2^32 loans")
 }
 
-fn stored_slots(slots: Vec<u64>) -> impl Iterator<Item = LoanSlot> {
+fn to_loan_slots(slots: Vec<u64>) -> impl Iterator<Item = LoanSlot> {
     slots.into_iter().filter_map(|slot| LoanSlot::try_from(slot).ok())
 }
 
@@ -46,12 +46,12 @@ impl LoanRegister {
     /// Returns the slots that the stored index has for a loan id.
     #[inline]
     pub(super) fn stored_slots_of(&self, id: u128) -> impl Iterator<Item = LoanSlot> {
-        stored_slots(self.records.ids[INDEX_BY_ID].find_slots(id))
+        to_loan_slots(self.records.ids[INDEX_BY_ID].find_slots(id))
     }
 
     /// Returns the served loans of an account, in order of creation.
     pub(crate) fn slots_of_account(&self, account: AccountSlot) -> impl Iterator<Item = LoanSlot> {
-        let stored = stored_slots(self.records.ids[INDEX_BY_ACCOUNT].find_slots(u128::from(account.get())));
+        let stored = to_loan_slots(self.records.ids[INDEX_BY_ACCOUNT].find_slots(u128::from(account.get())));
         let recent = (self.records.indexed..self.len()).map(to_slot);
         stored.chain(recent).filter(move |slot| {
             let record = self.records.read(to_usize(*slot));
@@ -93,7 +93,7 @@ impl LoanRegister {
     }
 
     /// Evicts the facts of retired loans in the next resident page. Returns the page after it.
-    pub(crate) fn retire_facts(&mut self, from: usize) -> Option<usize> {
+    pub(crate) fn retire_origination_records(&mut self, from: usize) -> Option<usize> {
         let page = self.facts.next_resident_page(from, self.records.indexed)?;
         let slots = self.facts.select_cold_slots(page, &|slot, _| !self.records.is_resident(slot));
         self.facts.evict(&slots);
@@ -166,7 +166,7 @@ impl Loans {
         if self.register.record(slot).compact_state().is_some() {
             return self.rebuild_loan(slot, accounts);
         }
-        let loan = self.rebuild_expanded(slot, accounts);
+        let loan = self.rebuild_expanded_loan(slot, accounts);
         loan.expect("a loan's events were folded successfully before they were accepted")
     }
 }

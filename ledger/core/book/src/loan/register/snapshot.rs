@@ -7,8 +7,8 @@ use super::super::loans::{Loans, ProductVersions};
 use super::super::money::Money;
 use super::super::product::Product;
 use super::super::unbilled::{ProductUnbilledInterest, SameRateAccrualGroup};
-use super::events::{index_value, to_event_slot};
-use super::restored_loans::{DerivedState, RestoredLoans};
+use super::events::{slot_to_index_value, to_event_slot};
+use super::restored_loans::{DerivedLoanState, RestoredLoans};
 use super::retirement::to_slot;
 use super::{
     BlobStore, EventTable, InternedLoanAgreements, LoanEventStore, LoanRegister, LoanSlot, LoanTable,
@@ -21,7 +21,7 @@ use crate::error::RestoreError;
 use crate::loan::record::Loan;
 use crate::pages::AnyTieredTable;
 use crate::quantity::Timestamp;
-use crate::restored_index::RestoredIndex;
+use crate::restored_index::RestoreIndexBuilder;
 use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
 use fen_terms::{Clock, Day, TickRate};
@@ -42,12 +42,12 @@ pub(crate) struct LoanTableRecordCounts {
 pub(crate) struct LoanTables {
     counts: LoanTableRecordCounts,
     records: LoanTable,
-    ids: RestoredIndex,
+    ids: RestoreIndexBuilder,
     calendar: WakeUpSchedule,
     summary: RestoredLoans,
     pub(crate) facts: OriginationTable,
     events: EventTable,
-    event_ids: RestoredIndex,
+    event_ids: RestoreIndexBuilder,
     highest_event: HighestIds,
     /// Whether an event references a missing loan, or a predecessor that does not precede it.
     has_invalid_event: bool,
@@ -58,8 +58,10 @@ pub(crate) struct LoanTables {
 impl LoanTables {
     /// Creates tables for the given record counts.
     pub(crate) fn for_record_counts(counts: LoanTableRecordCounts) -> Self {
-        let (ids, event_ids) =
-            (RestoredIndex::for_id_count(counts.loans), RestoredIndex::for_id_count(counts.events));
+        let (ids, event_ids) = (
+            RestoreIndexBuilder::for_id_count(counts.loans),
+            RestoreIndexBuilder::for_id_count(counts.events),
+        );
         Self { counts, ids, event_ids, ..Self::default() }
     }
 
@@ -73,13 +75,13 @@ impl LoanTables {
     }
 
     /// Sizes the id indexes for the loans and events that are not in the stored indexes alone.
-    pub(crate) fn size_indexes(&mut self) {
+    pub(crate) fn presize_id_indexes(&mut self) {
         let count = |len: usize| u64::try_from(len).unwrap_or(u64::MAX);
-        self.ids = RestoredIndex::for_id_count(
-            self.counts.loans.saturating_sub(count(self.records.unrestored_count())),
+        self.ids = RestoreIndexBuilder::for_id_count(
+            self.counts.loans.saturating_sub(count(self.records.count_left_on_disk_by_restore())),
         );
         self.event_ids =
-            RestoredIndex::for_id_count(self.counts.events.saturating_sub(count(self.events.indexed)));
+            RestoreIndexBuilder::for_id_count(self.counts.events.saturating_sub(count(self.events.indexed)));
     }
 
     pub(crate) fn restore_records(&mut self, bytes: &[u8]) {
@@ -103,7 +105,7 @@ impl LoanTables {
                 u64::from(event.loan) >= self.counts.loans || event.previous_slot() >= Some(slot);
             if slot >= first_recent {
                 self.highest_event.record(event.id);
-                self.event_ids.add(event.id, index_value(slot));
+                self.event_ids.add(event.id, slot_to_index_value(slot));
             }
         });
     }
@@ -166,16 +168,16 @@ impl LoanRegister {
 
     /// Appends pages from the last freeze until there are `pages_max`.
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
-        each_table!(self, table, number => { table.take_frozen(number, pages_max, pages); });
+        each_table!(self, table, number => { table.take_frozen_pages(number, pages_max, pages); });
     }
 
     /// Returns whether any pages from the last freeze remain to be taken.
     pub(crate) fn has_frozen(&self) -> bool {
-        self.records.has_frozen()
-            || self.facts.has_frozen()
-            || self.events.table.has_frozen()
-            || self.events.blobs.lines.has_frozen()
-            || self.agreements.blobs.lines.has_frozen()
+        self.records.has_frozen_pages()
+            || self.facts.has_frozen_pages()
+            || self.events.table.has_frozen_pages()
+            || self.events.blobs.lines.has_frozen_pages()
+            || self.agreements.blobs.lines.has_frozen_pages()
     }
 
     /// Passes the bytes of all tables to a callback, in an order that never changes.
@@ -193,7 +195,7 @@ impl LoanRegister {
         tables: LoanTables,
         products: &BTreeMap<u128, ProductVersions>,
         accounts: &Accounts,
-    ) -> Option<(Self, DerivedState)> {
+    ) -> Option<(Self, DerivedLoanState)> {
         let LoanTables {
             records,
             ids,
@@ -231,16 +233,16 @@ impl LoanRegister {
 }
 
 impl FieldWriter {
-    fn count(&mut self, count: usize) {
+    fn write_count(&mut self, count: usize) {
         self.u32(u32::try_from(count).unwrap_or(u32::MAX));
     }
 
-    fn signed_money(&mut self, money: Money) {
+    fn write_signed_money(&mut self, money: Money) {
         self.u128(money.get().cast_unsigned());
     }
 
-    fn unbilled_interest(&mut self, accruals: &ProductUnbilledInterest) {
-        self.count(accruals.lines.len());
+    fn write_unbilled_interest(&mut self, accruals: &ProductUnbilledInterest) {
+        self.write_count(accruals.lines.len());
         for (rate, line) in &accruals.lines {
             self.u128(rate.numerator);
             self.u128(rate.denominator);
@@ -248,17 +250,17 @@ impl FieldWriter {
             self.u128(line.sum.cast_unsigned());
             self.u128(line.ticks.cast_unsigned());
         }
-        self.signed_money(accruals.recognised_early);
-        self.signed_money(accruals.posted);
+        self.write_signed_money(accruals.recognised_early);
+        self.write_signed_money(accruals.posted);
     }
 }
 
 impl FieldReader<'_> {
-    fn signed(&mut self) -> Option<Money> {
+    fn read_signed_money(&mut self) -> Option<Money> {
         self.u128().map(|value| Money::new(value.cast_signed()))
     }
 
-    fn accruals(&mut self) -> Option<ProductUnbilledInterest> {
+    fn read_unbilled_interest(&mut self) -> Option<ProductUnbilledInterest> {
         let mut accruals = ProductUnbilledInterest::default();
         for _ in 0..self.u32()? {
             let (numerator, denominator) = (self.u128()?, self.u128()?);
@@ -270,8 +272,8 @@ impl FieldReader<'_> {
             }
             accruals.lines.insert(TickRate { numerator, denominator, clock }, line);
         }
-        accruals.recognised_early = self.signed()?;
-        accruals.posted = self.signed()?;
+        accruals.recognised_early = self.read_signed_money()?;
+        accruals.posted = self.read_signed_money()?;
         Some(accruals)
     }
 }
@@ -284,22 +286,22 @@ impl Loans {
             return writer.bytes;
         }
         writer.i32(self.business_date.map_or(i32::MIN, Day::number));
-        writer.count(self.days.lines().len());
+        writer.write_count(self.days.lines().len());
         for (day, timestamp) in self.days.lines() {
             writer.i32(day.number());
             writer.u64(timestamp.get());
         }
-        writer.count(self.products.len());
+        writer.write_count(self.products.len());
         for product_entry in self.products.values() {
-            writer.count(product_entry.versions.len());
+            writer.write_count(product_entry.versions.len());
             for version in &product_entry.versions {
-                writer.loan_product(version);
+                writer.write_loan_product(version);
             }
             for role in Role::ALL {
-                writer.signed_money(product_entry.posted[*role]);
+                writer.write_signed_money(product_entry.posted[*role]);
             }
-            writer.signed_money(product_entry.exposure);
-            writer.unbilled_interest(&product_entry.accruals);
+            writer.write_signed_money(product_entry.exposure);
+            writer.write_unbilled_interest(&product_entry.accruals);
         }
         writer.u32(u32::try_from(self.blocked_products.len()).unwrap_or(u32::MAX));
         for id in &self.blocked_products {
@@ -311,7 +313,7 @@ impl Loans {
             .filter(|(_, product_entry)| !product_entry.accruals.posted_for_moved_loans.is_zero());
         for (id, product_entry) in with_separate_accruals {
             writer.u128(*id);
-            writer.signed_money(product_entry.accruals.posted_for_moved_loans);
+            writer.write_signed_money(product_entry.accruals.posted_for_moved_loans);
         }
         for (id, product_entry) in &self.products {
             for role in Role::ALL.iter().filter(|role| !product_entry.settled[**role].is_zero()) {
@@ -319,7 +321,7 @@ impl Loans {
                 writer.u128(u128::MAX);
                 writer.u128(*id);
                 writer.u8(role.number());
-                writer.signed_money(product_entry.settled[*role]);
+                writer.write_signed_money(product_entry.settled[*role]);
             }
         }
         writer.bytes
@@ -339,18 +341,18 @@ impl Loans {
         for _ in 0..reader.u32()? {
             let mut id = None;
             for _ in 0..reader.u32()? {
-                let product = reader.product()?;
+                let product = reader.read_loan_product()?;
                 id = Some(product.id);
                 loans.register_product(&product, accounts)?;
             }
             let mut posted = Position::default();
             for role in Role::ALL {
-                posted[*role] = reader.signed()?;
+                posted[*role] = reader.read_signed_money()?;
             }
             let product_entry = loans.products.get_mut(&id?)?;
             product_entry.posted = posted;
-            product_entry.exposure = reader.signed()?;
-            product_entry.accruals = reader.accruals()?;
+            product_entry.exposure = reader.read_signed_money()?;
+            product_entry.accruals = reader.read_unbilled_interest()?;
         }
         for _ in 0..reader.u32()? {
             loans.blocked_products.insert(reader.u128()?);
@@ -360,9 +362,9 @@ impl Loans {
             if id == u128::MAX {
                 let product_entry = loans.products.get_mut(&reader.u128()?)?;
                 let role = *Role::ALL.get(usize::from(reader.u8()?))?;
-                product_entry.settled[role] = reader.signed()?;
+                product_entry.settled[role] = reader.read_signed_money()?;
             } else {
-                loans.products.get_mut(&id)?.accruals.posted_for_moved_loans = reader.signed()?;
+                loans.products.get_mut(&id)?.accruals.posted_for_moved_loans = reader.read_signed_money()?;
             }
         }
         Some(loans)
@@ -382,7 +384,7 @@ impl Loans {
 
     fn from_snapshot_parts(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Option<Self> {
         let mut loans = Self::read(bytes, accounts)?;
-        let (register, DerivedState { open, additional, expanded }) =
+        let (register, DerivedLoanState { open, additional, expanded }) =
             LoanRegister::restore(tables, &loans.products, accounts)?;
         loans.register = register;
         for (product_id, count) in open {
@@ -393,7 +395,7 @@ impl Loans {
             product_entry.borrowers = product_entry.borrowers.checked_sub(1)?;
         }
         for slot in expanded {
-            let loan = loans.rebuild_expanded(slot, accounts)?;
+            let loan = loans.rebuild_expanded_loan(slot, accounts)?;
             let (product_id, account_id) = (loan.product_id, loan.account_id);
             loans.record_subsidy_usage(product_id, account_id, loan.subsidy_held);
             loans.register.insert_expanded(slot, loan);
@@ -402,7 +404,7 @@ impl Loans {
     }
 
     /// Rebuilds an expanded loan from its commands.
-    pub(super) fn rebuild_expanded(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Loan> {
+    pub(super) fn rebuild_expanded_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Loan> {
         let mut loan = self.rebuild_loan(slot, accounts);
         let as_of = self.register.record(slot).position_date();
         let outlook = self.evaluate_as_posted(&loan, as_of).ok()?;

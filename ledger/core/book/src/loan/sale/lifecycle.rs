@@ -1,6 +1,6 @@
 //! The sale of a loan, and its postings.
 
-use super::SalePrice;
+use super::SalePriceAndGain;
 use crate::loan::control::{Position, Role};
 use crate::loan::lifecycle::{LoanLifecycle, Sold};
 use crate::loan::money::Money;
@@ -18,7 +18,7 @@ impl LoanLifecycle<'_> {
             let fees = outstanding.fees - fees_deferred(self, on).0;
             let debt = outstanding.principal + interest + accrued + fees + outstanding.penalties;
             let carrying_amount = if self.charged_off.is_some() { Money::ZERO } else { debt };
-            SalePrice { price, gain: price - carrying_amount, paid: self.net_payments() }
+            SalePriceAndGain { price, gain: price - carrying_amount, paid: self.net_payments() }
         });
     }
 

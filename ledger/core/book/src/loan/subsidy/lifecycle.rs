@@ -98,7 +98,12 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the subsidy on interest of a row's own period before `until`, which a prepayment takes over.
-    pub(in crate::loan) fn subsidy_on_prepaid(&self, interest: Money, index: usize, until: Day) -> Money {
+    pub(in crate::loan) fn subsidy_on_prepaid_interest(
+        &self,
+        interest: Money,
+        index: usize,
+        until: Day,
+    ) -> Money {
         self.capped_subsidy(interest, index, || {
             self.period_subsidy_fraction(index, ChargedDays::Before(until))
         })

@@ -2,7 +2,7 @@
 
 use super::{
     CrossShardLoanSecurity, PartyCommitment, PartyRole, RemoteSecurityBorrowerState, SecurityLink,
-    SecurityLinkReport, SecurityLinkRequest, SecurityMessage, SecurityPayload as Payload,
+    SecurityLinkReport, SecurityLinkRequest, SecurityMessage, SecurityMessagePayload as Payload,
 };
 use crate::codec::{FieldReader, FieldWriter};
 use crate::loan::money::Money;

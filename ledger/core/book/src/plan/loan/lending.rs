@@ -1,7 +1,7 @@
 //! Planning of credit lines and draws: whether a loan is created or increased, on which terms, and the amount
 //! disbursed.
 
-use super::limits::{DrawLimitInputs, check_amount};
+use super::limits::{DrawLimitInputs, check_amount_in_product_range};
 use super::{CompactLoanTarget, LoanPlan, LoanPlanner, RegisterUpdate, Status};
 use crate::loan::compact::{CompactLoan, CompactLoanState};
 use crate::loan::control::Position;
@@ -17,28 +17,28 @@ use crate::quantity::AccountSlot;
 use fen_terms::Day;
 
 impl LoanPlanner<'_> {
-    pub(super) fn plan_line(
+    pub(super) fn plan_credit_line(
         &self,
         operation: &LoanOrder,
         opening: &Opening,
         line: Money,
         today: Day,
     ) -> Result<LoanPlan, Status> {
-        let product = self.lending_product(opening.product_id)?;
+        let product = self.product_open_for_lending(opening.product_id)?;
         if self.loans.register.slot_of(operation.loan_id).is_some() {
             return Err(Status::LoanExists);
         }
         self.check_account(opening.account_id, product)?;
-        check_amount(product, line)?;
+        check_amount_in_product_range(product, line)?;
         let mut loan = self.new_loan(operation, opening, product)?;
         loan.line = Some(line);
-        self.check_terms(operation, &loan, product, line)?;
+        self.check_credit_line_terms(operation, &loan, product, line)?;
         let evaluation = Loans::evaluate_with_product(&loan, product, &[], today, self.loans.behaviour)?;
         Ok(LoanPlan::for_expanded_loan(loan, &evaluation, None, None, today))
     }
 
     /// Checks that a line's terms would be valid if it were fully drawn on its opening date.
-    pub(super) fn check_terms(
+    pub(super) fn check_credit_line_terms(
         &self,
         operation: &LoanOrder,
         loan: &Loan,
@@ -57,7 +57,7 @@ impl LoanPlanner<'_> {
         amount: Money,
         (on, today): (Day, Day),
     ) -> Result<LoanPlan, Status> {
-        let product = self.lending_product(opening.product_id)?;
+        let product = self.product_open_for_lending(opening.product_id)?;
         let existing = self.loans.loan(operation.loan_id, self.accounts);
         let is_new = existing.is_none();
         let mut loan = if let Some(loan) = existing {
@@ -77,7 +77,7 @@ impl LoanPlanner<'_> {
             self.build_event(operation, on, EventKind::Disburse { amount }),
             self.loans.behaviour,
         );
-        loan.contract.subsidy_room = self.loans.subsidy_room(&loan, product, on)?;
+        loan.contract.subsidy_room = self.loans.claimable_subsidy(&loan, product, on)?;
         let evaluation = self.loans.evaluate_within_cap(&mut loan, product, today)?;
         let draws = draw_amounts(&loan);
         let drawn = draws.iter().copied().sum();
@@ -94,7 +94,7 @@ impl LoanPlanner<'_> {
             exceeds_line: loan.line.is_some_and(|line| used > line),
             count: draws.len(),
         };
-        self.check_limits(loan.product_id, &draw)?;
+        self.check_disbursement_limits(loan.product_id, &draw)?;
         let external = Some((account, -net_disbursement(&loan, amount)));
         Ok(LoanPlan::for_expanded_loan(loan, &evaluation, external, None, today))
     }
@@ -161,12 +161,12 @@ impl LoanPlanner<'_> {
             exceeds_line: false,
             count: 1,
         };
-        self.check_limits(product.id, &draw)?;
+        self.check_disbursement_limits(product.id, &draw)?;
         let unbilled = (UnbilledAccrual::default(), run.unbilled_accrual());
         let entry = RegisterUpdate::CompactState {
             target,
             compact: run.compact,
-            wakes_on: run.next_change(),
+            wakes_on: run.next_change_date(),
             unbilled,
         };
         let external = Some((account, -amount));
@@ -202,7 +202,7 @@ impl LoanPlanner<'_> {
         if state.sold.is_some() {
             return Err(Status::LoanSold);
         }
-        let days_past_due = state.days_in_default(self.loans.today());
+        let days_past_due = state.days_past_due_for_non_accrual(self.loans.today());
         if self.loans.behaviour.rejects_draws_in_non_accrual()
             && self.loans.product_of(loan).classes.is_non_accrual(days_past_due)
         {

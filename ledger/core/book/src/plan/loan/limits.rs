@@ -39,7 +39,7 @@ impl LoanPlanner<'_> {
     /// Rejects new activity for a closed customer, who may neither owe more nor be paid. Recoveries on
     /// written-off debt are still accepted. A line can be opened only for a customer who could receive a
     /// disbursement.
-    pub(super) fn check_customer(&self, operation: &LoanOrder) -> Result<(), Status> {
+    pub(super) fn check_customer_status(&self, operation: &LoanOrder) -> Result<(), Status> {
         if !self.loans.behaviour.rejects_loan_events_of_closed_customers() {
             return Ok(());
         }
@@ -87,7 +87,7 @@ impl LoanPlanner<'_> {
                 product.periods.is_below(total) || is_too_long(product, periods, period)
             });
         }
-        let ends_too_late = new_maturity(loan, kind, on).is_some_and(|maturity| {
+        let ends_too_late = maturity_after_event(loan, kind, on).is_some_and(|maturity| {
             all_exclude(&|product| maturity_limit(product, loan, on).is_some_and(|limit| maturity >= limit))
         });
         if is_term_outside || ends_too_late {
@@ -102,13 +102,17 @@ impl LoanPlanner<'_> {
     }
 
     /// Checks the limits that apply at disbursement.
-    pub(super) fn check_limits(&self, product_id: ProductId, draw: &DrawLimitInputs) -> Result<(), Status> {
+    pub(super) fn check_disbursement_limits(
+        &self,
+        product_id: ProductId,
+        draw: &DrawLimitInputs,
+    ) -> Result<(), Status> {
         if self.converts_existing_debt() {
             return Ok(());
         }
         let versions = self.loans.products.get(&product_id).ok_or(Status::ProductNotFound)?;
         let product = versions.current();
-        check_amount(product, draw.amount)?;
+        check_amount_in_product_range(product, draw.amount)?;
         let limits = &product.limits;
         if !limits.regions.is_empty() && !limits.regions.contains(&draw.region) {
             return Err(Status::RegionNotServed);
@@ -159,7 +163,7 @@ impl LoanPlanner<'_> {
 
 /// Returns the last due date, before holidays, if an event defers a due date or starts a new schedule.
 #[allow(clippy::wildcard_enum_match_arm, reason = "the other events specify no due date")]
-fn new_maturity(loan: &Loan, kind: &EventKind, on: Day) -> Option<Day> {
+fn maturity_after_event(loan: &Loan, kind: &EventKind, on: Day) -> Option<Day> {
     let state = || loan.replay_events(&events_through(loan, on), on).ok();
     let (first, later, period) = match *kind {
         EventKind::ShiftDueDate { from, to } if to > from => {
@@ -206,7 +210,7 @@ fn is_too_long(product: &Product, periods: u16, period: Option<Period>) -> bool 
 }
 
 /// Checks that the amount of a loan or a draw is within the product's range.
-pub(super) fn check_amount(product: &Product, amount: Money) -> Result<(), Status> {
+pub(super) fn check_amount_in_product_range(product: &Product, amount: Money) -> Result<(), Status> {
     if product.amount.is_below(amount) {
         return Err(Status::AmountBelowProductMinimum);
     }

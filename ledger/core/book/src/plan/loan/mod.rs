@@ -117,10 +117,10 @@ pub(crate) type LoanRejection = (Status, Option<Timestamp>);
 
 impl LoanPlanner<'_> {
     pub(crate) fn plan(&self, operation: &LoanOrder) -> Result<LoanPlan, LoanRejection> {
-        self.check_identity(operation)?;
-        let mut plan = self.plan_new(operation).map_err(|status| (status, None))?;
+        self.check_ids_and_duplicates(operation)?;
+        let mut plan = self.plan_new_operation(operation).map_err(|status| (status, None))?;
         plan.sale_gain = self.sale_gain_change(&plan);
-        self.check_replay(operation, &plan).map_err(|status| (status, None))?;
+        self.check_plan_consistency(operation, &plan).map_err(|status| (status, None))?;
         let accruals =
             &self.loans.products.get(&plan.product_id).expect("a planned event's product exists").accruals;
         let (before, after) = match &plan.entry {
@@ -147,7 +147,7 @@ impl LoanPlanner<'_> {
         gain(loan) - self.loans.loan(loan.id, self.accounts).map_or(Money::ZERO, |before| gain(&before))
     }
 
-    fn check_identity(&self, operation: &LoanOrder) -> Result<(), LoanRejection> {
+    fn check_ids_and_duplicates(&self, operation: &LoanOrder) -> Result<(), LoanRejection> {
         if operation.id == 0 || operation.loan_id == 0 {
             return Err((Status::IdMustNotBeZero, None));
         }
@@ -166,7 +166,7 @@ impl LoanPlanner<'_> {
         }
     }
 
-    fn plan_new(&self, operation: &LoanOrder) -> Result<LoanPlan, Status> {
+    fn plan_new_operation(&self, operation: &LoanOrder) -> Result<LoanPlan, Status> {
         let may_be_zero = matches!(operation.act, LoanAction::Settle { .. });
         let amount = match operation.act.amount() {
             Some(amount) if amount.is_zero() && !may_be_zero => return Err(Status::AmountMustNotBeZero),
@@ -190,10 +190,10 @@ impl LoanPlanner<'_> {
             return Err(Status::IdMustNotBeZero);
         }
         if !self.purposes.customers.is_empty() && !self.converts_existing_debt() {
-            self.check_customer(operation)?;
+            self.check_customer_status(operation)?;
         }
         if let LoanAction::OpenLine(opening) = &operation.act {
-            self.plan_line(operation, opening, amount, today)
+            self.plan_credit_line(operation, opening, amount, today)
         } else if let LoanAction::Disburse(opening) = &operation.act {
             self.plan_draw(operation, opening, amount, (on, today))
         } else if let LoanAction::Reverse { event_id } = &operation.act {
@@ -204,7 +204,7 @@ impl LoanPlanner<'_> {
     }
 
     /// Returns the product for a new loan or draw, if it is open for lending.
-    fn lending_product(&self, id: ProductId) -> Result<&Product, Status> {
+    fn product_open_for_lending(&self, id: ProductId) -> Result<&Product, Status> {
         let product = self.loans.product(id).ok_or_else(|| {
             let is_blocked = self.loans.blocked_products.contains(&id);
             if is_blocked { Status::ControlAccountExists } else { Status::ProductNotFound }
@@ -216,10 +216,10 @@ impl LoanPlanner<'_> {
     /// Validates an account that will be debited or credited.
     fn check_account(&self, id: AccountId, product: &Product) -> Result<AccountSlot, Status> {
         let slot = self.accounts.slot_of(id).ok_or(Status::AccountNotFound)?;
-        self.check_account_in(slot, product)
+        self.check_account_in_slot(slot, product)
     }
 
-    fn check_account_in(&self, slot: AccountSlot, product: &Product) -> Result<AccountSlot, Status> {
+    fn check_account_in_slot(&self, slot: AccountSlot, product: &Product) -> Result<AccountSlot, Status> {
         let account = self.accounts.get(slot);
         if account.ledger != product.ledger {
             return Err(Status::AccountHasDifferentLedger);
@@ -290,7 +290,7 @@ impl LoanPlanner<'_> {
             && loan.contract.behaviour.recalculates_subsidy_on_reschedule()
         {
             loan.contract.subsidy_room =
-                self.loans.subsidy_room(&loan, product, today).map_err(reversal_status)?;
+                self.loans.claimable_subsidy(&loan, product, today).map_err(reversal_status)?;
         }
         let evaluation =
             self.loans.evaluate_within_cap(&mut loan, product, today).map_err(reversal_status)?;
@@ -314,7 +314,7 @@ impl LoanPlanner<'_> {
         let external = match moved {
             // The loan's own account needs no lookup.
             Some((specified, money)) if specified.is_zero() => {
-                Some((self.check_account_in(self.loans.register.account_slot(slot), product)?, money))
+                Some((self.check_account_in_slot(self.loans.register.account_slot(slot), product)?, money))
             }
             Some((specified, money)) => Some((self.check_account(specified, product)?, money)),
             None => None,
@@ -336,14 +336,14 @@ impl LoanPlanner<'_> {
             });
         }
         let mut loan = self.loans.loan_at(slot, self.accounts).into_owned();
-        self.check_state(&loan, operation, (on, amount))?;
+        self.check_state_allows_event(&loan, operation, (on, amount))?;
         let kind = event_kind(&operation.act, amount).ok_or(Status::RescheduleMustNameOne)?;
         let within_limits = self.check_new_terms(&loan, &kind, on);
         loan.push_event(self.build_event(operation, on, kind), self.loans.behaviour);
         if matches!(operation.act, LoanAction::Reschedule(_))
             && loan.contract.behaviour.recalculates_subsidy_on_reschedule()
         {
-            loan.contract.subsidy_room = self.loans.subsidy_room(&loan, product, on)?;
+            loan.contract.subsidy_room = self.loans.claimable_subsidy(&loan, product, on)?;
         }
         let evaluation = self.loans.evaluate_within_cap(&mut loan, product, today)?;
         // A change that is impossible is reported before one that the product does not allow.

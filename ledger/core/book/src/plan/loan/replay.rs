@@ -23,7 +23,11 @@ impl LoanPlan {
 
 impl LoanPlanner<'_> {
     /// Rejects a plan whose events are inconsistent or that does not balance.
-    pub(super) fn check_replay(&self, operation: &LoanOrder, plan: &LoanPlan) -> Result<(), Status> {
+    pub(super) fn check_plan_consistency(
+        &self,
+        operation: &LoanOrder,
+        plan: &LoanPlan,
+    ) -> Result<(), Status> {
         let is_balanced = plan.is_balanced();
         let is_reversal = matches!(operation.act, LoanAction::Reverse { .. });
         // Any other change would alter the amount that an approved settlement forgave.
@@ -38,7 +42,7 @@ impl LoanPlanner<'_> {
             return Ok(());
         }
         if let RegisterUpdate::Expanded { loan, .. } = &plan.entry
-            && let Err(status) = check_consistency(&loan.events)
+            && let Err(status) = check_event_sequence(&loan.events)
             && self.was_consistent(operation, loan)
         {
             let reports_dependency = is_reversal && self.loans.behaviour.reports_dependent_events();
@@ -56,7 +60,7 @@ impl LoanPlanner<'_> {
     fn was_consistent(&self, operation: &LoanOrder, loan: &Loan) -> bool {
         let existing = self.loans.loan(operation.loan_id, self.accounts);
         existing.is_none_or(|existing| {
-            existing.events.len() != loan.events.len() && check_consistency(&existing.events).is_ok()
+            existing.events.len() != loan.events.len() && check_event_sequence(&existing.events).is_ok()
         })
     }
 }
@@ -69,7 +73,7 @@ struct ReplayState {
     is_sold: bool,
 }
 
-fn check_consistency(events: &[Event]) -> Result<(), Status> {
+fn check_event_sequence(events: &[Event]) -> Result<(), Status> {
     let mut ordered: Vec<&Event> = events.iter().collect();
     ordered.sort_by_key(|event| (event.takes_effect_on(), event.sequence));
     let mut state = ReplayState::default();

@@ -12,7 +12,7 @@ use fen_terms::Day;
 
 impl LoanPlanner<'_> {
     /// Checks that the loan can accept the event in its current state.
-    pub(super) fn check_state(
+    pub(super) fn check_state_allows_event(
         &self,
         loan: &Loan,
         operation: &LoanOrder,
@@ -39,7 +39,7 @@ impl LoanPlanner<'_> {
         if state.is_closed()
             && state.written_off_on.is_none()
             && !allowed_when_closed
-            && was_closed(loan, on)?
+            && was_closed_on(loan, on)?
         {
             return Err(Status::LoanClosed);
         }
@@ -61,7 +61,7 @@ impl LoanPlanner<'_> {
             return Err(Status::LoanHasFunders);
         }
         self.check_waiver(loan, &state, action)?;
-        check_amounts(&state, action, amount, self.loans.behaviour)?;
+        check_amount_against_history(&state, action, amount, self.loans.behaviour)?;
         self.check_amounts_as_of(loan, action, (on, amount))?;
         check_reschedule(action)
     }
@@ -79,7 +79,7 @@ impl LoanPlanner<'_> {
         if !returns_funds || !self.loans.behaviour.checks_events_in_date_order() || !is_backdated() {
             return Ok(());
         }
-        check_amounts(
+        check_amount_against_history(
             &loan.replay_events(&events_through(loan, on), on)?,
             action,
             amount,
@@ -108,7 +108,7 @@ impl LoanPlanner<'_> {
 
 /// Returns whether the loan was already fully repaid on a date. An event backdated to before then applies to
 /// an open loan.
-fn was_closed(loan: &Loan, on: Day) -> Result<bool, Status> {
+fn was_closed_on(loan: &Loan, on: Day) -> Result<bool, Status> {
     Ok(loan.replay_events(&events_through(loan, on), on)?.is_closed())
 }
 
@@ -118,7 +118,7 @@ pub(super) fn events_through(loan: &Loan, on: Day) -> Vec<Event> {
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "the loan's history bounds only these amounts")]
-fn check_amounts(
+fn check_amount_against_history(
     state: &LoanLifecycle<'_>,
     action: &LoanAction,
     amount: Money,

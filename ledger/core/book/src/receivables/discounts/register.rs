@@ -4,9 +4,10 @@ use super::{DiscountsByAccrualPeriod, EarnedDiscounts, earned_by};
 use crate::quantity::{AccountId, TransferId};
 use crate::receivables::register::Receivables;
 use crate::receivables::tables::{
-    Assignment, BOUGHT_BY_BANK, FLAG_CANCELS_DISCOUNT, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, Hand,
+    Assignment, FLAG_BOUGHT_BY_BANK, FLAG_CANCELS_DISCOUNT, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED,
+    Hand,
 };
-use crate::reversal::attempts_before;
+use crate::reversal::rejected_attempts_before;
 use std::collections::{BTreeMap, VecDeque};
 
 /// A part of a claim held by one account.
@@ -28,9 +29,9 @@ impl Receivables {
         without: Option<u32>,
     ) -> DiscountsByAccrualPeriod {
         let mut held: VecDeque<PurchasedClaimPart> = VecDeque::new();
-        let mut next = self.claim(claim).first_assignment;
+        let mut next = self.claim_at(claim).first_assignment;
         while let Some(index) = next.checked_sub(1) {
-            let assignment = *self.assignment(index);
+            let assignment = *self.assignment_at(index);
             next = assignment.next;
             if without == Some(index)
                 || assignment.has_state_flag(FLAG_PAYMENT_IN_FLIGHT)
@@ -40,10 +41,10 @@ impl Receivables {
             }
             if assignment.from == holder && assignment.kind() != Some(Hand::Confirmed) {
                 move_reversed_to_front(&mut held, &assignment);
-                remove_fifo(&mut held, assignment.amount);
+                reduce_parts_oldest_first(&mut held, assignment.amount);
             }
             if assignment.to == holder && assignment.kind() != Some(Hand::Paid) {
-                let discount = if assignment.has_state_flag(BOUGHT_BY_BANK) {
+                let discount = if assignment.has_state_flag(FLAG_BOUGHT_BY_BANK) {
                     assignment.amount.saturating_sub(assignment.price)
                 } else {
                     0
@@ -56,7 +57,7 @@ impl Receivables {
                 });
             }
         }
-        let due_on = self.claim(claim).due_on;
+        let due_on = self.claim_at(claim).due_on;
         let mut lines = DiscountsByAccrualPeriod::new();
         for part in held.iter().filter(|part| part.discount > 0) {
             let line = lines.entry((part.from, due_on)).or_default();
@@ -69,7 +70,7 @@ impl Receivables {
     /// leaves its holder is settled. The flags indicate whether the assignor and the assignee are accounts of
     /// the bank.
     pub(crate) fn update_discounts(&mut self, index: u32, is_bank_side: [bool; 2]) {
-        let assignment = *self.assignment(index);
+        let assignment = *self.assignment_at(index);
         let Assignment { claim, from, to, amount, price, .. } = assignment;
         let signed = |amount: u128| i128::try_from(amount).unwrap_or(0);
         let price_excess = signed(price).saturating_sub(signed(amount));
@@ -80,7 +81,7 @@ impl Receivables {
             // By the invariant, a holder without lines has no discount. That is the common case, and it
             // avoids scanning the claim's history.
             let has_lines = self.discounts.get(&holder).is_some_and(|earned| !earned.lines.is_empty());
-            let buys = holder == to && assignment.has_state_flag(BOUGHT_BY_BANK);
+            let buys = holder == to && assignment.has_state_flag(FLAG_BOUGHT_BY_BANK);
             let lines = |without| {
                 if has_lines || buys {
                     self.discounts_on_held_parts(claim, holder, without)
@@ -119,7 +120,7 @@ impl Receivables {
     }
 
     /// Records that the amount due at the start of a day has been posted.
-    pub(crate) fn mark_posted(&mut self, holder: AccountId, day: i32) {
+    pub(crate) fn mark_discount_posted(&mut self, holder: AccountId, day: i32) {
         let Some(earned) = self.discounts.get_mut(&holder) else { return };
         (earned.posted, earned.due) = (earned.discount_earned_by(day), 0);
         if earned.lines.is_empty() {
@@ -135,7 +136,7 @@ impl Receivables {
         }
         let mut moved: BTreeMap<AccountId, DiscountsByAccrualPeriod> = BTreeMap::new();
         for index in 0..u32::try_from(self.claims.len()).unwrap_or(u32::MAX) {
-            let claim = *self.claim(index);
+            let claim = *self.claim_at(index);
             if claim.outstanding == 0 || !moves(claim.debtor) {
                 continue;
             }
@@ -164,7 +165,7 @@ impl Receivables {
 fn move_reversed_to_front(held: &mut VecDeque<PurchasedClaimPart>, assignment: &Assignment) {
     let is_reversed = |part: &PurchasedClaimPart| {
         assignment.has_state_flag(FLAG_CANCELS_DISCOUNT)
-            && attempts_before(TransferId::new(assignment.id), TransferId::new(part.id)).is_some()
+            && rejected_attempts_before(TransferId::new(assignment.id), TransferId::new(part.id)).is_some()
     };
     if let Some(part) = held.iter().rposition(is_reversed).and_then(|position| held.remove(position)) {
         held.push_front(part);
@@ -172,7 +173,7 @@ fn move_reversed_to_front(held: &mut VecDeque<PurchasedClaimPart>, assignment: &
 }
 
 /// Removes an amount from the parts, oldest first, reducing each part's discount pro rata.
-fn remove_fifo(held: &mut VecDeque<PurchasedClaimPart>, mut amount: u128) {
+fn reduce_parts_oldest_first(held: &mut VecDeque<PurchasedClaimPart>, mut amount: u128) {
     while amount > 0
         && let Some(oldest) = held.front_mut()
     {

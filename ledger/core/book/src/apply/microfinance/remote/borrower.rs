@@ -21,22 +21,22 @@ impl Book {
     }
 
     /// Sends the next request to a party on another shard, if anything has changed since the last one.
-    pub(in crate::apply::microfinance) fn update_link(&mut self, link: SecurityLink) {
-        if !self.is_local(link.party) {
+    pub(in crate::apply::microfinance) fn sync_remote_link(&mut self, link: SecurityLink) {
+        if !self.is_local_account(link.party) {
             // A party that a split has separated from the borrower has a hold, but has had no request.
             let is_new = link.role != PartyRole::Member
                 && self.microfinance.remote.link_state(&link).request.sequence == 0;
-            self.send_request(link, is_new);
+            self.queue_link_request(link, is_new);
         }
     }
 
     /// Has a party on another shard pay an amount.
     pub(in crate::apply::microfinance) fn call_remote_party(&mut self, link: SecurityLink, amount: Money) {
         self.microfinance.remote.links.entry(link).or_default().called += amount;
-        self.update_link(link);
+        self.sync_remote_link(link);
     }
 
-    fn send_request(&mut self, link: SecurityLink, is_forced: bool) {
+    fn queue_link_request(&mut self, link: SecurityLink, is_forced: bool) {
         let (amount, held) = self.link_amounts(&link).unwrap_or_default();
         let remote = &mut self.microfinance.remote;
         if remote.unacknowledged.contains(&link) {
@@ -51,7 +51,7 @@ impl Book {
         }
     }
 
-    pub(super) fn receive_report(
+    pub(super) fn receive_link_report(
         &mut self,
         link: SecurityLink,
         report: SecurityLinkReport,
@@ -82,8 +82,8 @@ impl Book {
             self.microfinance.remote.unacknowledged.remove(&link);
         }
         if has_cover_changed {
-            self.schedule_relief(link.loan_id, self.tomorrow());
+            self.schedule_provision_relief(link.loan_id, self.next_business_date());
         }
-        self.send_request(link, is_party_ahead || report.is_revalued);
+        self.queue_link_request(link, is_party_ahead || report.is_revalued);
     }
 }

@@ -5,7 +5,9 @@ use crate::agreement::command::AgreementOrder;
 use crate::book::Book;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::microfinance::remote::{PartyRole, SecurityLink, SecurityLinkRequest, SecurityPayload as Payload};
+use crate::microfinance::remote::{
+    PartyRole, SecurityLink, SecurityLinkRequest, SecurityMessagePayload as Payload,
+};
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus as Status};
 use crate::quantity::{AccountId, Amount};
 
@@ -49,7 +51,7 @@ impl Book {
             | Action::SetCoverPolicy { .. }
             | Action::Message(_) => None,
         };
-        let remote = inquiries?.into_iter().filter(|(party, _)| !self.is_local(*party));
+        let remote = inquiries?.into_iter().filter(|(party, _)| !self.is_local_account(*party));
         Some(remote.map(|(party, payload)| message_delivery_operation(account, party, payload)).collect())
     }
 
@@ -87,7 +89,7 @@ impl Book {
     }
 
     fn group_inquiries(&self, leader: AccountId, others: &[AccountId]) -> SecurityInquiries {
-        let ledger = self.accounts.get(self.eligible_account(leader).ok()?).ledger;
+        let ledger = self.accounts.get(self.eligible_account_slot(leader).ok()?).ledger;
         let previous = self.microfinance.group_members_of(leader).get(1..).unwrap_or_default();
         let leavers: Vec<&AccountId> = previous.iter().filter(|member| !others.contains(member)).collect();
         let has_leavers = !leavers.is_empty();
@@ -98,10 +100,10 @@ impl Book {
     }
 
     /// Checks that a party in this book can guarantee or pledge an amount for a loan on another shard.
-    pub(super) fn check_party(&self, link: &SecurityLink, amount: Money) -> Result<(), Status> {
+    pub(super) fn check_security_party(&self, link: &SecurityLink, amount: Money) -> Result<(), Status> {
         let ledger = self.loans.product(link.product_id).map(|product| product.ledger).unwrap_or_default();
         if let PartyRole::Owner(id) = link.role {
-            self.check_item((link.party, id), ledger, amount)
+            self.check_collateral_item((link.party, id), ledger, amount)
         } else {
             self.check_guarantor(link, ledger, amount)
         }

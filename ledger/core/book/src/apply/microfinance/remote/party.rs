@@ -13,7 +13,7 @@ use crate::quantity::{AccountSlot, Timestamp};
 impl Book {
     /// Returns the last request that was applied for a link. Before the first, that is the state at the split
     /// that moved the loan away, if there was one.
-    fn applied_request(&self, link: &SecurityLink) -> SecurityLinkRequest {
+    fn last_applied_request(&self, link: &SecurityLink) -> SecurityLinkRequest {
         if let Some(commitment) = self.microfinance.remote.commitments.get(&link.commitment_key()) {
             return commitment.applied;
         }
@@ -46,13 +46,13 @@ impl Book {
     }
 
     /// Returns the party's account, if it is open and in the loan's currency.
-    fn party_account(&self, link: &SecurityLink) -> Option<AccountSlot> {
+    fn eligible_party_slot(&self, link: &SecurityLink) -> Option<AccountSlot> {
         let ledger = self.loans.product(link.product_id)?.ledger;
-        self.eligible_account(link.party).ok().filter(|slot| self.accounts.get(*slot).ledger == ledger)
+        self.eligible_account_slot(link.party).ok().filter(|slot| self.accounts.get(*slot).ledger == ledger)
     }
 
     /// Returns the amount that a party can pay, or the cover from its pledge.
-    fn available_from(&self, link: &SecurityLink, held: Money) -> Money {
+    fn amount_available_from_party(&self, link: &SecurityLink, held: Money) -> Money {
         match link.role {
             PartyRole::Guarantor => self.local_callable_amount(link.party, link.loan_id, held),
             PartyRole::Owner(id) => self.microfinance.pledge_cover((link.party, id), held),
@@ -61,7 +61,7 @@ impl Book {
                 let is_liable = leader.is_some_and(|leader| {
                     self.microfinance.group_members_of(leader).contains(&link.borrower)
                 });
-                let slot = self.party_account(link).filter(|_| is_liable);
+                let slot = self.eligible_party_slot(link).filter(|_| is_liable);
                 let funds = slot.map_or(Money::ZERO, |slot| self.free_funds(slot, Money::ZERO));
                 funds.min(Money::from_minor(MONEY_MAX))
             }
@@ -69,9 +69,14 @@ impl Book {
     }
 
     pub(super) fn link_report(&self, link: &SecurityLink) -> SecurityLinkReport {
-        let SecurityLinkRequest { sequence, held, paid, .. } = self.applied_request(link);
+        let SecurityLinkRequest { sequence, held, paid, .. } = self.last_applied_request(link);
         let is_revalued = self.microfinance.remote.revalued.contains(&link.commitment_key());
-        SecurityLinkReport { sequence, paid, available: self.available_from(link, held), is_revalued }
+        SecurityLinkReport {
+            sequence,
+            paid,
+            available: self.amount_available_from_party(link, held),
+            is_revalued,
+        }
     }
 
     /// Applies a request once. It collects as much as the party has, and is never rejected.
@@ -81,7 +86,7 @@ impl Book {
         request: SecurityLinkRequest,
         after: Timestamp,
     ) {
-        let before = self.applied_request(&link);
+        let before = self.last_applied_request(&link);
         if request.sequence <= before.sequence {
             return;
         }
@@ -89,14 +94,15 @@ impl Book {
         let mut applied = SecurityLinkRequest { paid: before.paid, ..request };
         match link.role {
             PartyRole::Guarantor => {
-                self.change_hold(link.party, link.loan_id, request.held - before.held);
-                let paid = self.pay_for_party(&link, request.paid - before.paid, request.held, after);
-                self.change_hold(link.party, link.loan_id, -paid.or_zero());
+                self.adjust_guarantee_hold(link.party, link.loan_id, request.held - before.held);
+                let paid = self.post_party_payment(&link, request.paid - before.paid, request.held, after);
+                self.adjust_guarantee_hold(link.party, link.loan_id, -paid.or_zero());
                 applied.held -= paid.or_zero();
                 applied.paid += paid;
             }
             PartyRole::Member => {
-                applied.paid += self.pay_for_party(&link, request.paid - before.paid, Money::ZERO, after);
+                applied.paid +=
+                    self.post_party_payment(&link, request.paid - before.paid, Money::ZERO, after);
             }
             PartyRole::Owner(_) => {}
         }
@@ -111,9 +117,15 @@ impl Book {
 
     /// Moves up to `due` from a party to the product's clearing account, or back if it is negative. Returns the
     /// amount moved.
-    fn pay_for_party(&mut self, link: &SecurityLink, due: Money, held: Money, after: Timestamp) -> Money {
-        let Some(slot) = self.party_account(link) else { return Money::ZERO };
-        let amount = due.min(self.available_from(link, held));
+    fn post_party_payment(
+        &mut self,
+        link: &SecurityLink,
+        due: Money,
+        held: Money,
+        after: Timestamp,
+    ) -> Money {
+        let Some(slot) = self.eligible_party_slot(link) else { return Money::ZERO };
+        let amount = due.min(self.amount_available_from_party(link, held));
         if !amount.is_zero() {
             let mut change = Position::default();
             change[Role::Clearing] = -amount;
