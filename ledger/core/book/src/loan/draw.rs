@@ -22,6 +22,7 @@ impl LoanLifecycle<'_> {
         self.reopen_settled_period(on);
         self.is_settled_early = false;
         let is_first = self.draws.is_empty();
+        let has_no_period = !is_first && self.current_instalment_index(on).is_none();
         let starts_schedule = is_first || self.can_begin_new_schedule(on);
         self.cap_past_instalment_amounts(on, starts_schedule);
         if starts_schedule && !is_first {
@@ -49,7 +50,6 @@ impl LoanLifecycle<'_> {
         let first_affected = past.saturating_sub(self.schedule_start().instalments);
         let offset = self.instalments_before_bullet();
         let current = self.first_due_after(on);
-        let has_no_period = !starts_schedule && self.current_instalment_index(on).is_none();
         let deferred_before = self.planned_interest_of_billing_row(current);
         for (index, planned) in after.iter().filter(is_instalment).enumerate() {
             let ordinal = index.saturating_add(offset);
@@ -106,12 +106,19 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Starts the current period on the day of a draw that has restored it. The prepayment that removed it has charged
-    /// the earlier days.
+    /// Starts the current period of a loan that had none before a draw. The prepayment that removed its instalments has
+    /// charged the earlier days. If it has charged this day too, the prepaid principal is still in today's balance,
+    /// so the period starts tomorrow.
     fn start_restored_period(&mut self, on: Day) {
+        let accrues_on_balance =
+            self.contract.interest_on == InterestOn::Balance && !self.is_interest_fixed();
+        let is_prepaid_today =
+            self.rows.iter().any(|row| row.kind == RowKind::Prepayment && row.due_on == on);
+        let latest_movement = self.movements.iter().map(|(day, _)| *day).fold(on, Day::max);
+        let start = if accrues_on_balance && is_prepaid_today { latest_movement } else { on };
         let current = self.current_instalment_index(on).and_then(|index| self.rows.get_mut(index));
         if let Some(row) = current.filter(|_| self.event_behaviour.keeps_past_days_when_drawing()) {
-            (row.from, row.planned_from) = (row.from.max(on), row.planned_from.max(on));
+            (row.from, row.planned_from) = (row.from.max(start), row.planned_from.max(on));
         }
     }
 

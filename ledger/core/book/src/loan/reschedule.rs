@@ -87,6 +87,7 @@ impl LoanLifecycle<'_> {
                 || self.outstanding().principal.is_zero()
                 || self.is_period_closed(first, row)
                 || self.is_marked_above_arrears(row, on)
+                || self.has_new_fixed_rate_from(on)
         };
         let is_past = from < on || (from == on && row.is_some_and(is_billed));
         if keeps_past {
@@ -115,6 +116,13 @@ impl LoanLifecycle<'_> {
             self.freeze_interest_to_date(first, on);
         }
         self.move_instalments(first, &old, &moved)
+    }
+
+    /// Returns whether fixed interest has a new rate from this day. A period that ends on it keeps the old rate, so
+    /// prorating that period would charge further days at the old rate too.
+    fn has_new_fixed_rate_from(&self, on: Day) -> bool {
+        self.is_interest_fixed()
+            && on.plus_days(-1).is_some_and(|yesterday| self.rate_on(yesterday) != self.rate_on(on))
     }
 
     /// Fixes the interest up to today of an instalment whose due date moves from or to today. If principal was
@@ -550,7 +558,8 @@ impl LoanLifecycle<'_> {
         self.rows.retain(|row| !dropped.contains(&row.key));
         let mut previous = due_dates.get(indices.len().saturating_sub(1)).copied();
         for due_on in due_dates.iter().skip(indices.len()) {
-            let row = Row::new(self.allocate_row_key(), RowKind::Instalment, previous.unwrap_or(*due_on), *due_on);
+            let row =
+                Row::new(self.allocate_row_key(), RowKind::Instalment, previous.unwrap_or(*due_on), *due_on);
             self.rows.push(row);
             previous = Some(*due_on);
         }
