@@ -165,7 +165,7 @@ fn find_account_opener(book: &Book, callers: &RecordedCallers, timestamp: Timest
     }
 }
 
-/// Returns the callers who opened accounts, in the order of the ids, like [`find_transfer_callers`]. No caller is
+/// Returns the callers who opened accounts, in the order of the ids, like [`requested_by`]. No caller is
 /// recorded for an account imported with a past timestamp.
 ///
 /// # Errors
@@ -203,7 +203,7 @@ pub fn opened_by(history: &impl Past, ids: &[AccountId]) -> LedgerResult<Vec<Opt
 ///
 /// # Errors
 /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
-pub fn find_transfer_callers(history: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
+pub fn requested_by(history: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
     let requested_ids = ids.to_vec();
     let (lookups, callers, tail_start) = history.look(move |book| {
         let callers = book.recorded_callers().clone();
@@ -262,4 +262,4 @@ fn search_sealed_for_caller(
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::find_transfer_callers as asked_by;
+pub use self::requested_by as asked_by;

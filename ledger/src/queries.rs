@@ -227,12 +227,12 @@ impl Ledger {
         self.look(move |book| statement::period_timestamp_range(&period, book).0)
     }
 
-    /// Returns the callers that requested the given transfers. See [`actor::find_transfer_callers`].
+    /// Returns the callers that requested the given transfers. See [`actor::requested_by`].
     ///
     /// # Errors
     /// Same as the linked function.
-    pub fn transfer_caller_names(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
-        Ok(name_empty_callers_local(actor::find_transfer_callers(self, ids)?))
+    pub fn requested_by(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
+        Ok(name_empty_callers_local(actor::requested_by(self, ids)?))
     }
 
     /// Returns the callers that opened the given accounts. See [`actor::opened_by`].

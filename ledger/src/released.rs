@@ -30,7 +30,7 @@ impl Ledger {
     }
 
     pub fn asked_by(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
-        self.transfer_caller_names(ids)
+        self.requested_by(ids)
     }
 
     pub fn standing(&self, which: Which) -> LedgerResult<Instructions> {

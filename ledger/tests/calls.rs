@@ -170,7 +170,7 @@ fn typed_lending_methods_report_retries_and_rejections() {
         assert_eq!(officer.disburse(request(1).on(day("2026-03-02")), new_loan).unwrap().status, status);
         assert_eq!(ledger.close_day(day("2026-04-01")).unwrap(), day("2026-04-02"));
     }
-    assert_eq!(ledger.transfer_caller_names(&[TransferId::new(1)]).unwrap(), [Some("person/li".to_owned())]);
+    assert_eq!(ledger.requested_by(&[TransferId::new(1)]).unwrap(), [Some("person/li".to_owned())]);
     ledger.charge(request(2), ChargeKind::Fee, Amount::new(300), day("2026-04-02")).unwrap();
     ledger.waive_charge(request(3), TransferId::new(2)).unwrap();
     ledger.repay_due(request(4)).unwrap();

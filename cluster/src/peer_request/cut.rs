@@ -70,7 +70,7 @@ pub struct InFlightTransfer {
 /// response has the same transfers with those amounts.
 #[derive(Clone, PartialEq, Message)]
 pub struct InFlightTransfers {
-    /// The [clock](CutPart::clock) of the payees' shard at the cut.
+    /// The [clock](ShardStateAtCut::clock) of the payees' shard at the cut.
     #[prost(uint64, tag = "1")]
     pub clock: u64,
     /// The transfers.

@@ -163,7 +163,7 @@ queries! {
     Quick Authorisation(preview: wire::LoanBatch);
     /// Returns [`wire::GeneralLedgerPart`].
     Blocking GeneralLedger(request: wire::GeneralLedgerRequest) = 79;
-    /// Accounts at a consistent cut. Returns a [`CutPart`](super::cut::CutPart).
+    /// Accounts at a consistent cut. Returns a [`ShardStateAtCut`](super::cut::ShardStateAtCut).
     Long AccountsAtCut(request: CutRequest);
     /// The same for the sums by ledger and code.
     Blocking GeneralLedgerAtCut(request: CutRequest);

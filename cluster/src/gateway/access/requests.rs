@@ -72,7 +72,7 @@ impl Gateway {
     }
 
     /// Runs a typed request to the customer file, and records the reason for a failure like
-    /// [`execute_access_request`](Self::execute_access).
+    /// [`execute_access_request`](Self::execute_access_request).
     pub(in crate::gateway) async fn audit_customer_request<T>(
         request: impl Future<Output = Result<T, ServeError>>,
     ) -> Result<T, ServeError> {

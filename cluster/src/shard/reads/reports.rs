@@ -53,7 +53,7 @@ impl ShardReader<'_> {
     pub(super) async fn read_transfer_submitters(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> =
             ids.ids.into_iter().map(|id| TransferId::new(records::wide(Some(id)))).collect();
-        encode_json(&self.run_history_query(move |past| actor::find_transfer_callers(past, &ids)).await?)
+        encode_json(&self.run_history_query(move |past| actor::requested_by(past, &ids)).await?)
     }
 
     /// Returns the callers that opened the given accounts, according to this shard's history.

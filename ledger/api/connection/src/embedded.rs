@@ -39,9 +39,7 @@ impl Connection for Ledger {
             Query::LoanPostings { loan, direction, limit } => {
                 QueryResponse::LoanPostings(Ledger::loan_postings(self, loan, direction, limit)?)
             }
-            Query::RequestedBy { ids } => {
-                QueryResponse::RequestedBy(Ledger::transfer_caller_names(self, &ids)?)
-            }
+            Query::RequestedBy { ids } => QueryResponse::RequestedBy(Ledger::requested_by(self, &ids)?),
             Query::OpenedBy { ids } => QueryResponse::OpenedBy(Ledger::opened_by(self, &ids)?),
             Query::FindTransfers { search, period, after } => {
                 QueryResponse::FindTransfers(find_transfers(self, search, period, after.as_deref())?)

@@ -3,7 +3,7 @@
 //! The index maps each key of a spelling to the listed spans that have it, and each span to the names in which it
 //! occurs. A search marks the words of both names that have a similar word in the other. A listed name is a candidate if
 //! one side has two marked significant words, if neither has an unmarked one, if their words begin with the same letters,
-//! or if an initial can stand for a word. No other pair reaches [`MATCH_SCORE`](crate::MATCH_SCORE).
+//! or if an initial can stand for a word. No other pair reaches [`MATCH_SCORE_MIN`](crate::MATCH_SCORE_MIN).
 
 use crate::dictionary::VariantGroup;
 use crate::matcher::span_similarity;

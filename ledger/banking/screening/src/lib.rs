@@ -11,9 +11,9 @@
 //! ```
 //!
 //! ```
-//! use fen_screening::{PreparedName, PayeeMatch, match_score, verify_payee, MATCH_SCORE};
+//! use fen_screening::{PreparedName, PayeeMatch, match_score, verify_payee, MATCH_SCORE_MIN};
 //!
-//! assert!(match_score(&PreparedName::new("Muhammad al-Hasan"), &PreparedName::new("AL HASSAN, Mohammed")) >= MATCH_SCORE);
+//! assert!(match_score(&PreparedName::new("Muhammad al-Hasan"), &PreparedName::new("AL HASSAN, Mohammed")) >= MATCH_SCORE_MIN);
 //! assert_eq!(verify_payee("Ms Zoë Müller", "Muller, Zoe"), PayeeMatch::Match);
 //! ```
 //!

@@ -2,7 +2,7 @@
 //! disk.
 //!
 //! **Invariants.** A slot never moves. Between [`PagedTable::freeze`] and the last page returned by
-//! [`PagedTable::take_frozen_pages`], every page that was dirty at the freeze is copied exactly once, in its state
+//! [`PagedTable::take_frozen`], every page that was dirty at the freeze is copied exactly once, in its state
 //! at the freeze: either by `take_frozen` or by an earlier write. A checkpoint therefore sees a single point
 //! in time while commands continue.
 //!
