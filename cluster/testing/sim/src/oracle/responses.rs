@@ -114,6 +114,12 @@ fn is_blocked_by_in_flight_funds(model: &Model, event: &TrailEvent, sent: &[Sent
     debits <= credits && debits + in_flight > credits
 }
 
+/// Releases the reservations that have expired when an event starts, as applying it would.
+fn expire_reservations_before(model: &mut Model, event: &TrailEvent, timestamp: Timestamp) {
+    let start = timestamp.get() - event.transfers.len() as u64;
+    model.apply(&Command::Pulse, Timestamp::new(start + Command::Pulse.stamp_count() as u64));
+}
+
 fn check_shard(
     trace: &RunTrace,
     model: &mut Model,
@@ -122,12 +128,13 @@ fn check_shard(
 ) -> AccountHistories {
     let mut states = AccountHistories::new();
     for event in events {
+        // A rejection marker has no timestamp if it is the shard's first record.
+        let timestamp = event.timestamp.max(opened);
+        expire_reservations_before(model, event, timestamp);
         if is_blocked_by_in_flight_funds(model, event, sent) {
             trace.record_coverage("in-flight cross-shard funds were not spendable");
             continue;
         }
-        // A rejection marker has no timestamp if it is the shard's first record.
-        let timestamp = event.timestamp.max(opened);
         let Reply::Transfers(outcomes) = model.apply(&Command::CreateTransfers(&event.transfers), timestamp)
         else {
             continue;
