@@ -435,10 +435,9 @@ mod tests {
             rejected(DirectoryChange::Join { node: 5, entry: sample_node_entry(40) }),
             ChangeError::JoinAddressTaken { node: 5, other: 4 }
         ));
-        assert!(matches!(
-            rejected(DirectoryChange::Move { group: 1, from: 1, to: 2 }),
-            ChangeError::ReplicaExists { node: 2, group: 1 }
-        ));
+        let duplicate = rejected(DirectoryChange::Move { group: 1, from: 1, to: 2 });
+        assert!(matches!(duplicate, ChangeError::ReplicaExists { node: 2, group: 1 }));
+        assert!(duplicate.to_string().contains("already"));
         assert!(matches!(
             rejected(DirectoryChange::Move { group: 1, from: 4, to: 4 }),
             ChangeError::NoReplica { node: 4, group: 1 }

@@ -106,7 +106,7 @@ fn create_archive(config: &Config) -> Result<(), Failure> {
 
 /// An invalid configuration file, or an invalid option that overrides it.
 #[derive(Debug, thiserror::Error)]
-enum ConfigError {
+enum StartConfigError {
     #[error(transparent)]
     File(#[from] NodeError),
     /// The cause begins with the key, which is also the name of the option.
@@ -115,10 +115,10 @@ enum ConfigError {
 }
 
 /// Reads the configuration, and applies the command line to it.
-fn read_config(arguments: &Arguments) -> Result<Config, ConfigError> {
+fn read_config(arguments: &Arguments) -> Result<Config, StartConfigError> {
     let config = with_test_timing(Config::read(&arguments.config)?);
     let Some(zone) = &arguments.zone else { return Ok(config) };
-    config.with_zone(zone).map_err(ConfigError::Zone)
+    config.with_zone(zone).map_err(StartConfigError::Zone)
 }
 
 /// In a debug build, `FEN_TEST_SLOW_ELECTIONS` replaces the default Raft timing. With the default, a stall of

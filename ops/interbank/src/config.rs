@@ -139,7 +139,7 @@ pub(crate) struct PaymentRules {
 
 /// An invalid configuration file.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ConfigError {
+pub(crate) enum InterbankConfigError {
     /// `diagnostic` replaces the parser's error, which holds the entire file, including `key_command`.
     #[error("{diagnostic}")]
     Toml { diagnostic: String },
@@ -160,9 +160,9 @@ impl InterbankConfig {
             .map_err(|error| InterbankError::invalid(file.display(), error))
     }
 
-    pub(crate) fn parse(text: &str, base: &Path) -> Result<Self, ConfigError> {
-        let mut config: Self =
-            toml::from_str(text).map_err(|error| ConfigError::Toml { diagnostic: error.to_string() })?;
+    pub(crate) fn parse(text: &str, base: &Path) -> Result<Self, InterbankConfigError> {
+        let mut config: Self = toml::from_str(text)
+            .map_err(|error| InterbankConfigError::Toml { diagnostic: error.to_string() })?;
         let TransportConfig { inbox, outbox, ca, certificate, key, .. } = &mut config.transport;
         let optional = [&mut config.certificates, &mut config.token, inbox, outbox, ca, certificate, key];
         let mut paths: Vec<&mut PathBuf> = optional.into_iter().flatten().collect();
@@ -178,15 +178,15 @@ impl InterbankConfig {
             config.scheme = base.join(&config.scheme).display().to_string();
         }
         if config.tls.is_none() && !config.listen.ip().is_loopback() {
-            return Err(ConfigError::PlaintextListener);
+            return Err(InterbankConfigError::PlaintextListener);
         }
         for (index, user) in config.user.iter().enumerate() {
             let hash = &user.token_sha256;
             if hash.len() != 64 || !hash.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
-                return Err(ConfigError::TokenHash { user: user.name.clone() });
+                return Err(InterbankConfigError::TokenHash { user: user.name.clone() });
             }
             if config.user[..index].iter().any(|other| other.token_sha256 == *hash) {
-                return Err(ConfigError::DuplicateToken { user: user.name.clone() });
+                return Err(InterbankConfigError::DuplicateToken { user: user.name.clone() });
             }
         }
         Ok(config)

@@ -5,7 +5,7 @@ mod error;
 
 use crate::error::RelayError;
 use crate::signature::SigningKeys;
-use error::{ConfigError, SettingError};
+use error::{RelayConfigError, SettingError};
 use fen_book::home::{Home, home};
 use fen_json::parse_id;
 use fen_ledger::AccountId;
@@ -164,10 +164,10 @@ fn redact_toml_message(message: &str) -> String {
 }
 
 /// Converts a TOML error without the source line or the value, either of which may be a password.
-fn redact_toml_error(text: &str, error: &toml::de::Error) -> ConfigError {
+fn redact_toml_error(text: &str, error: &toml::de::Error) -> RelayConfigError {
     let before = error.span().and_then(|span| text.get(..span.start));
     let line = before.map(|before| before.matches('\n').count() + 1);
-    ConfigError::Toml { line, redacted: redact_toml_message(error.message()) }
+    RelayConfigError::Toml { line, redacted: redact_toml_message(error.message()) }
 }
 
 impl RelayConfig {
@@ -179,19 +179,19 @@ impl RelayConfig {
         Self::parse(&text, dir).map_err(|error| RelayError::usage(format!("{}: {error}", file.display())))
     }
 
-    fn parse(text: &str, dir: &Path) -> Result<Self, ConfigError> {
+    fn parse(text: &str, dir: &Path) -> Result<Self, RelayConfigError> {
         let mut config: Self = toml::from_str(text).map_err(|error| redact_toml_error(text, &error))?;
         // Errors name the file that cannot be read, so a secret in place of a path would be printed.
         let starts_with = |path: &Path, prefix: &str| path.to_string_lossy().starts_with(prefix);
         if config.token.as_deref().is_some_and(|token| starts_with(token, "eyJ")) {
-            return Err(ConfigError::InlineToken);
+            return Err(RelayConfigError::InlineToken);
         }
         if config
             .webhook
             .iter()
             .any(|webhook| starts_with(&webhook.secret, "whsec_") && !dir.join(&webhook.secret).exists())
         {
-            return Err(ConfigError::InlineKey);
+            return Err(RelayConfigError::InlineKey);
         }
         let mut resolve = |path: &mut PathBuf| *path = dir.join(&*path);
         config.certificates.iter_mut().chain(&mut config.token).for_each(&mut resolve);
@@ -204,31 +204,33 @@ impl RelayConfig {
         Ok(config)
     }
 
-    fn validate(&self) -> Result<(), ConfigError> {
+    fn validate(&self) -> Result<(), RelayConfigError> {
         if self.cluster.is_empty() {
-            return Err(ConfigError::NoNodes);
+            return Err(RelayConfigError::NoNodes);
         }
         if self.webhook.is_empty() && self.kafka.is_none() {
-            return Err(ConfigError::NoTargets);
+            return Err(RelayConfigError::NoTargets);
         }
         if self.kafka.is_some() && !cfg!(feature = "kafka") {
-            return Err(ConfigError::KafkaUnsupported);
+            return Err(RelayConfigError::KafkaUnsupported);
         }
         let mut names = BTreeSet::new();
         for webhook in &self.webhook {
-            webhook.check().map_err(|source| ConfigError::Webhook { name: webhook.name.clone(), source })?;
+            webhook
+                .check()
+                .map_err(|source| RelayConfigError::Webhook { name: webhook.name.clone(), source })?;
             if !names.insert(&webhook.name) {
-                return Err(ConfigError::DuplicateWebhook { name: webhook.name.clone() });
+                return Err(RelayConfigError::DuplicateWebhook { name: webhook.name.clone() });
             }
         }
         if let Some(kafka) = &self.kafka {
-            kafka.check().map_err(ConfigError::Kafka)?;
+            kafka.check().map_err(RelayConfigError::Kafka)?;
         }
         for mark in &self.mark {
             mark.parse_threshold()
-                .map_err(|source| ConfigError::Threshold { name: mark.name.clone(), source })?;
+                .map_err(|source| RelayConfigError::Threshold { name: mark.name.clone(), source })?;
             if !names.insert(&mark.name) {
-                return Err(ConfigError::DuplicateThreshold { name: mark.name.clone() });
+                return Err(RelayConfigError::DuplicateThreshold { name: mark.name.clone() });
             }
         }
         Ok(())
@@ -352,7 +354,7 @@ mod tests {
     const EXAMPLE_CONFIG: &str = include_str!("../../examples/relay.toml");
 
     /// Parses the modified example configuration in a temporary directory that contains its key file.
-    fn parse(change: impl Fn(String) -> String) -> Result<RelayConfig, ConfigError> {
+    fn parse(change: impl Fn(String) -> String) -> Result<RelayConfig, RelayConfigError> {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("shop.secret"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLjSw\n").unwrap();
         let text = EXAMPLE_CONFIG.to_owned();
@@ -386,9 +388,9 @@ mod tests {
             assert!(
                 matches!(
                     error,
-                    ConfigError::Toml { line: Some(_), .. }
-                        | ConfigError::InlineToken
-                        | ConfigError::InlineKey
+                    RelayConfigError::Toml { line: Some(_), .. }
+                        | RelayConfigError::InlineToken
+                        | RelayConfigError::InlineKey
                 ),
                 "{error}"
             );

@@ -6,7 +6,7 @@ use hyper::http::uri::InvalidUri;
 
 /// An invalid configuration file.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ConfigError {
+pub(super) enum RelayConfigError {
     /// `redacted` replaces the parser's error, which holds the text of the file.
     #[error("{}{redacted}", line.map(|line| format!("line {line}: ")).unwrap_or_default())]
     Toml { line: Option<usize>, redacted: String },
