@@ -1,5 +1,5 @@
 //! Extracts the names that external programs depend on: JSON commands, fields and statuses, TOML keys,
-//! metrics and routes.
+//! metrics, routes and Cargo features.
 //!
 //! The names come from source tokens: the contents of string literals, and the struct fields and enum
 //! variants that serde reads or writes. The location of a name is ignored, so code can move.
@@ -35,10 +35,19 @@ pub fn externally_visible_names(directory: &Path) -> Result<BTreeSet<String>, Bo
                 let tokens: TokenStream =
                     text.parse().map_err(|error| format!("{}: {error}", path.display()))?;
                 collect(tokens, false, &mut words);
+            } else if name == "Cargo.toml" {
+                words.extend(feature_names(&std::fs::read_to_string(&path)?).map(str::to_owned));
             }
         }
     }
     Ok(words)
+}
+
+/// Returns the keys of a manifest's `[features]` table.
+fn feature_names(manifest: &str) -> impl Iterator<Item = &str> {
+    let table = manifest.lines().skip_while(|line| *line != "[features]").skip(1);
+    let keys = table.take_while(|line| !line.starts_with('[')).filter_map(|line| line.split_once(" = "));
+    keys.map(|(key, _)| key).filter(|key| is_external_name(key))
 }
 
 fn is_external_name(text: &str) -> bool {

@@ -117,7 +117,7 @@ fn is_blocked_by_in_flight_funds(model: &Model, event: &TrailEvent, sent: &[Sent
 /// Releases the reservations that have expired when an event starts, as applying it would.
 fn expire_reservations_before(model: &mut Model, event: &TrailEvent, timestamp: Timestamp) {
     let start = timestamp.get() - event.transfers.len() as u64;
-    model.apply(&Command::Pulse, Timestamp::new(start + Command::Pulse.stamp_count() as u64));
+    model.apply(&Command::Pulse, Timestamp::new(start + Command::Pulse.timestamp_count() as u64));
 }
 
 fn check_shard(
