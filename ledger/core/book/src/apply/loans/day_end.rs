@@ -271,6 +271,7 @@ impl Book {
         debug_assert!(known.is_none() || known == calculate().as_ref(), "a precalculated roll is exact");
         let calculated = if known.is_none() { calculate() } else { None };
         if let Some(CompactStep { change, compact, wakes_on, unbilled }) = known.or(calculated.as_ref()) {
+            let change = &change.to_position();
             loans.store_compact_state(
                 slot,
                 (compact, *wakes_on),

@@ -16,6 +16,7 @@
 mod dues;
 mod eligibility;
 mod from_lifecycle;
+mod position;
 mod rows;
 mod steps;
 mod summary;
@@ -26,10 +27,11 @@ pub(crate) use summary::CompactSummary;
 
 use super::accrual;
 use super::allocation::{Age, InAdvance};
-use super::control::{Position, Role};
+use super::control::Position;
 use super::money::{Component, Money, Parts};
 use super::unbilled::{AccruingBalance, UnbilledAccrual};
 use fen_terms::{Day, Instalment};
+use position::CompactPosition;
 use rows::{CompactInstalment, LazyInstalments};
 
 /// The repayment progress of a loan.
@@ -277,6 +279,10 @@ impl<'a> CompactLoan<'a> {
     /// Returns the loan's balances in its product's control accounts; see
     /// [`position`](super::position::position).
     pub(crate) fn control_account_position(&self) -> Position {
+        self.compact_position().to_position()
+    }
+
+    fn compact_position(&self) -> CompactPosition {
         let compact = &self.compact;
         let billed = self
             .rows
@@ -288,23 +294,24 @@ impl<'a> CompactLoan<'a> {
         let penalty_interest = self.total_penalty_interest();
         let penalties = penalty_interest - compact.settled_penalty_interest - compact.current_penalty_paid;
         let days = self.days_past_due();
-        let mut position = Position::default();
-        position[Role::Principal] = compact.owed;
-        position[Role::InterestReceivable] = interest;
-        position[Role::InterestIncome] = -billed.max(compact.interest_paid);
-        position[Role::PenaltyReceivable] = penalties;
-        position[Role::PenaltyIncome] = -penalty_interest;
-        if self.compact_terms.classes.is_non_accrual(days) {
-            position[Role::InterestIncome] += interest;
-            position[Role::PenaltyIncome] += penalties;
-            position[Role::Suspense] = -(interest + penalties);
-        }
+        let (suspended_interest, suspended_penalties) = if self.compact_terms.classes.is_non_accrual(days) {
+            (interest, penalties)
+        } else {
+            (Money::ZERO, Money::ZERO)
+        };
         let class = self.compact_terms.classes.class(days);
-        let provision =
-            accrual::calculate_provision(compact.owed, self.compact_terms.classes.provision_of(class));
-        position[Role::ProvisionExpense] = provision;
-        position[Role::Provision] = -provision;
-        position
+        CompactPosition {
+            principal: compact.owed,
+            interest_receivable: interest,
+            interest_income: suspended_interest - billed.max(compact.interest_paid),
+            penalty_receivable: penalties,
+            penalty_income: suspended_penalties - penalty_interest,
+            suspense: -(suspended_interest + suspended_penalties),
+            provision: accrual::calculate_provision(
+                compact.owed,
+                self.compact_terms.classes.provision_of(class),
+            ),
+        }
     }
 
     /// Returns the interest that accrues but is not billed yet; see

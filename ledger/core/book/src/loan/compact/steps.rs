@@ -1,11 +1,11 @@
 //! The two changes that a compact loan undergoes, a repayment and the passing of days, as pure functions of its
 //! state and terms. Day-end can therefore calculate them ahead (`apply/loans/precalculation.rs`).
 
+use super::position::CompactPosition;
 use super::{CompactLoan, CompactLoanState};
 use crate::behaviour::Behaviour;
 use crate::cpu_cache::prefetch;
 use crate::loan::allocation::InAdvance;
-use crate::loan::control::Position;
 use crate::loan::money::Money;
 use crate::loan::status::LoanStatus;
 use crate::loan::unbilled::UnbilledAccrual;
@@ -15,7 +15,7 @@ use fen_terms::Day;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct CompactStep {
     /// The change to the product's control accounts.
-    pub(crate) change: Position,
+    pub(crate) change: CompactPosition,
     /// The loan's new state.
     pub(crate) compact: CompactLoanState,
     pub(crate) wakes_on: Option<Day>,
@@ -60,7 +60,7 @@ impl CompactLoan<'_> {
         if on < self.compact.as_of {
             return Ok(None);
         }
-        let before = (self.control_account_position(), self.unbilled_accrual());
+        let before = (self.compact_position(), self.unbilled_accrual());
         self.advance_to(on);
         if self.is_closed() {
             let accepts_overpayment = origination_behaviour.accepts_repayments_of_closed_loans();
@@ -87,15 +87,15 @@ impl CompactLoan<'_> {
 
     /// Bills and ages the loan up to a day.
     pub(crate) fn roll_forward(&mut self, day: Day) -> CompactStep {
-        let before = (self.control_account_position(), self.unbilled_accrual());
+        let before = (self.compact_position(), self.unbilled_accrual());
         self.advance_to(day);
         self.step_since(before)
     }
 
     #[inline]
-    fn step_since(&self, (position, unbilled): (Position, UnbilledAccrual)) -> CompactStep {
+    fn step_since(&self, (position, unbilled): (CompactPosition, UnbilledAccrual)) -> CompactStep {
         CompactStep {
-            change: self.control_account_position().since(&position),
+            change: self.compact_position().since(&position),
             compact: self.compact,
             wakes_on: self.next_change_date(),
             unbilled: (unbilled, self.unbilled_accrual()),

@@ -327,7 +327,7 @@ impl LoanPlanner<'_> {
             let entry = RegisterUpdate::CompactState { target, compact, wakes_on, unbilled };
             return Ok(LoanPlan {
                 product_id: product.id,
-                change,
+                change: change.to_position(),
                 accrued: Money::ZERO,
                 sale_gain: Money::ZERO,
                 external,
