@@ -5,6 +5,7 @@ use crate::error::{LedgerError, error_message};
 use crate::notification::ApplyNotification;
 use crate::shard::{CheckpointHeader, OTHER_TABLES};
 use crossbeam_channel::{Receiver, Sender};
+use fen_book::Behaviour;
 use fen_book::snapshot::{Table, TablePage};
 use fen_store::background::{lower_priority, write_with_pauses};
 use fen_store::checkpoint::{CheckpointDraft, CheckpointError, PageId, PageStore};
@@ -13,7 +14,7 @@ use fen_store::journal::Journal;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
-use zerocopy::IntoBytes;
+use zerocopy::{FromBytes, IntoBytes};
 
 /// The messages that the apply thread sends, in this order.
 pub enum CheckpointWork {
@@ -48,6 +49,15 @@ pub fn draft(
         store.begin_draft()
     } else {
         store.uncompressed_draft()
+    }
+}
+
+/// Selects the most compact page format that the ledger's behaviour version allows. `behaviour_page` is the checkpoint's
+/// page of [`Table::Behaviour`].
+pub fn select_page_format(draft: &mut CheckpointDraft<'_>, behaviour_page: &[u8]) {
+    let behaviour = Behaviour::read_from_prefix(behaviour_page);
+    if behaviour.is_ok_and(|(behaviour, _)| behaviour.packs_checkpoint_pages_by_column()) {
+        draft.enable_column_pages();
     }
 }
 
@@ -88,6 +98,9 @@ pub fn write_keeping_unchanged_pages(
     let is_full = |error: &CheckpointError| matches!(error, CheckpointError::Full { .. });
     let Ok(CheckpointWork::Pages(first)) = work.recv() else { return Ok(false) };
     let mut draft = draft(store, first.iter().map(|page| page.table.number()))?;
+    if let Some(page) = first.iter().find(|page| page.table == Table::Behaviour) {
+        select_page_format(&mut draft, &page.bytes);
+    }
     let mut put = |id: PageId, bytes: &[u8]| {
         stale_pages.remove(&id);
         write_with_pauses(|| disk_space.retry_while_full(is_full, || draft.put_page(id, bytes)))

@@ -10,7 +10,7 @@ use crate::totals::Total;
 use fen_book::clearing::is_clearing;
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::loan::control::Role;
-use fen_book::{Account, AccountSlot, Book, BusinessDate, Timestamp};
+use fen_book::{Account, Book, BusinessDate, Timestamp};
 use std::collections::BTreeMap;
 
 pub use fen_book::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice, Vintage};
@@ -129,8 +129,7 @@ pub fn trial_balance_as_of(history: &impl Past, date: BusinessDate) -> LedgerRes
 
 /// Returns the current state of every account, in the order they were opened.
 pub fn accounts(book: &Book) -> impl Iterator<Item = Account> + '_ {
-    let slots = (0_u32..).take(book.accounts().len()).map(AccountSlot::new);
-    slots.map(|slot| fen_book::accounts::account_without_internal_fields(&book.accounts().read(slot)))
+    book.accounts().scan().map(|account| fen_book::accounts::account_without_internal_fields(&account))
 }
 
 /// A trial balance builder, fed with accounts or with the partial results of several shards.

@@ -9,6 +9,7 @@ use crate::retired::page_source;
 use fen_book::home::Slots;
 use fen_book::loan::command::LoanReply;
 use fen_book::loan::day_end::DayEndReply;
+use fen_book::pages::LoadedPage;
 use fen_book::purpose::{PaymentStep, RemotePayee};
 use fen_book::snapshot::{Header, Restore, Table, TablePage};
 use fen_book::{
@@ -143,10 +144,12 @@ impl Shard {
         verify_retired_records(&generation, &marker).map_err(|error| checkpoint_load_error(&error))?;
         let skipped = restore.skip_retired(page_source(Arc::clone(&generation), &marker));
         let skipped = skipped.map_err(|reason| open_error(&reason))?;
-        let mut visit = |id: PageId, bytes: &[u8]| {
-            if id.table >= OTHER_TABLES { others(id, bytes) } else { restore.page(id.table, id.page, bytes) }
+        let mut visit = |id: PageId, page: LoadedPage<'_>| match page {
+            page if id.table < OTHER_TABLES => restore.loaded_page(id.table, id.page, page),
+            LoadedPage::Plain(bytes) => Ok(others(id, bytes)?),
+            LoadedPage::Columns(columns) => Ok(others(id, &columns.to_bytes())?),
         };
-        let loaded = generation.load_where(&|id| !skipped.contains(id.table, id.page), &mut visit);
+        let loaded = generation.load_packed_where(&|id| !skipped.contains(id.table, id.page), &mut visit);
         loaded.map_err(|error| checkpoint_load_error(&error))?;
         let book = restore.finish().map_err(|reason| open_error(&reason))?;
         let sealed = journal.sealed_chunk_count();

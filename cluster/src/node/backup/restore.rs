@@ -22,6 +22,7 @@ use crate::shard::snapshot::SnapshotContents;
 use crate::shard::{TIME_PAGE, replace_snapshot_mark, set_last_followed_index, shard_dir};
 use bytes::Bytes;
 use fen_api::wire;
+use fen_book::snapshot::Table;
 use fen_ledger::checkpoint;
 use fen_raft::{GroupId, SnapshotMark};
 use fen_store::checkpoint::PAGE_BYTES;
@@ -356,6 +357,10 @@ pub(super) fn unpack_backup(
     let tables = contents.pages.iter().map(|page| page.id.table);
     let mut draft =
         checkpoint::draft(&mut store, tables).map_err(|error| io_error(io::Error::other(error)))?;
+    // A corrupt page is rejected below, before the draft is finished.
+    if let Some(page) = contents.pages.iter().find(|page| page.id.table == Table::Behaviour.number()) {
+        checkpoint::select_page_format(&mut draft, &backup_dir.read(&backup_dir.page_path(page.hash))?);
+    }
     for page in &contents.pages {
         let path = backup_dir.page_path(page.hash);
         let mut bytes = backup_dir.read(&path)?;

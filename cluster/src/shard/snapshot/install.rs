@@ -6,6 +6,7 @@ use crate::shard::snapshot::{
     CONTENTS_PREFIX_BYTES, PagePart, SegmentPart, SnapshotContents, parse_contents_length,
 };
 use bytes::Bytes;
+use fen_book::snapshot::Table;
 use fen_ledger::checkpoint;
 use fen_raft::{SnapshotMark, SnapshotPart, StateSnapshotContent};
 use fen_store::checkpoint::{CheckpointError, PAGE_BYTES, PageId};
@@ -81,6 +82,11 @@ pub(crate) fn unpack_snapshot(
     let tables = contents.pages.iter().map(|page| page.id.table);
     let mut draft = checkpoint::draft(&mut store, tables).map_err(from_checkpoint_error)?;
     let mut page = vec![0; PAGE_BYTES];
+    // A corrupt page is rejected below, before the draft is finished.
+    if let Some(index) = contents.pages.iter().position(|page| page.id.table == Table::Behaviour.number()) {
+        content.read(offset + (index * PAGE_BYTES) as u64, &mut page)?;
+        checkpoint::select_page_format(&mut draft, &page);
+    }
     for PagePart { id, hash } in &contents.pages {
         content.read(offset, &mut page)?;
         if SnapshotPart::from_content(&page).hash != *hash {

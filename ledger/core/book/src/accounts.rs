@@ -112,13 +112,13 @@ impl Accounts {
     #[inline]
     pub fn any_slot_of(&self, id: AccountId) -> Option<AccountSlot> {
         let hash = hash_of(id.get());
-        let found = self.index.find(hash, |slot| self.get(AccountSlot::new(slot)).id == id);
+        let found = self.index.find(hash, |slot| self.id_of(AccountSlot::new(slot)) == id);
         found.or_else(|| self.find_slot_in_packed_index(hash, id)).map(AccountSlot::new)
     }
 
     #[inline(never)]
     fn find_slot_in_packed_index(&self, hash: u32, id: AccountId) -> Option<u32> {
-        self.packed_index.find(hash, |slot| self.read(AccountSlot::new(slot)).id == id)
+        self.packed_index.find(hash, |slot| self.id_of(AccountSlot::new(slot)) == id)
     }
 
     /// Packs the accounts whose flag, by slot, is set.
@@ -152,10 +152,10 @@ impl Accounts {
         self.table.prefetch(slot_to_index(slot));
     }
 
-    /// Prefetches only the id of the account in a slot.
+    /// Returns the id of the account in a slot, without unpacking its page.
     #[inline]
-    pub(crate) fn prefetch_id(&self, slot: AccountSlot) {
-        crate::cpu_cache::prefetch(&self.get(slot).id);
+    pub(crate) fn id_of(&self, slot: AccountSlot) -> AccountId {
+        self.table.read_field(slot_to_index(slot), |account| account.id)
     }
 
     /// Returns the internal record of the account in a slot.
@@ -169,6 +169,11 @@ impl Accounts {
     #[inline]
     pub fn read(&self, slot: AccountSlot) -> Account {
         self.table.read(slot_to_index(slot))
+    }
+
+    /// Returns copies of the internal records of all accounts, in slot order.
+    pub fn scan(&self) -> impl Iterator<Item = Account> {
+        self.table.scan()
     }
 
     #[inline]

@@ -12,8 +12,9 @@
 //!
 //! After a shard split, the records of the other shard's customers are packed (see `packed`). Checkpoints
 //! hold them in their ordinary form. The loan and decision tables can also evict records from memory (see
-//! [`retirement`](crate::retirement)).
+//! [`retirement`](crate::retirement)). A restored page may stay a [`ColumnPage`] until it is written.
 
+mod column_page;
 mod id_index;
 mod sparse;
 mod storage;
@@ -21,14 +22,15 @@ mod tiered;
 #[cfg(test)]
 mod tiered_tests;
 
+pub use column_page::{ColumnPage, LoadedPage};
 pub(crate) use storage::CachedPageSource;
 pub use storage::{PageSource, PageSourceError};
 pub(crate) use tiered::{AnyTieredTable, TieredTable};
 
-use crate::packed::PackedPage;
+use crate::packed::{PackedPage, PackedRows};
 use sparse::SparsePage;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 /// Page size in bytes.
@@ -75,9 +77,34 @@ pub fn page_bytes<T: Record>(records: &[T]) -> Vec<u8> {
 #[repr(C, align(64))]
 struct AlignedPage<T, const PER_PAGE: usize>([T; PER_PAGE]);
 
+/// A page that has not been written since it was restored in the column-packed form. It is always clean.
+struct RestoredPage<T, const PER_PAGE: usize> {
+    rows: PackedRows,
+    /// The plain form, once a record has been borrowed.
+    unpacked: OnceLock<Box<AlignedPage<T, PER_PAGE>>>,
+}
+
+impl<T: Record, const PER_PAGE: usize> RestoredPage<T, PER_PAGE> {
+    fn records(&self) -> &[T; PER_PAGE] {
+        let unpack = || {
+            let mut page: Box<AlignedPage<T, PER_PAGE>> = empty_page();
+            self.rows.read_all(page.0.as_mut_bytes());
+            page
+        };
+        &self.unpacked.get_or_init(unpack).0
+    }
+
+    fn read(&self, index_in_page: usize) -> T {
+        let mut record = T::new_zeroed();
+        self.rows.read(index_in_page, record.as_mut_bytes());
+        record
+    }
+}
+
 /// The representation of a page in memory.
 enum PageRepresentation<T, const PER_PAGE: usize> {
     Plain(Box<AlignedPage<T, PER_PAGE>>),
+    Restored(Box<RestoredPage<T, PER_PAGE>>),
     Packed(Box<PackedPage<T>>),
     /// Some records are only in the checkpoint.
     Sparse(Box<SparsePage<T>>),
@@ -180,6 +207,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     fn get_from_compacted_page(&self, page: usize, index_in_page: usize) -> &T {
         match &self.pages[page] {
             PageRepresentation::Plain(page) => &page.0[index_in_page],
+            PageRepresentation::Restored(page) => &page.records()[index_in_page],
             PageRepresentation::Packed(page) => {
                 page.get(index_in_page, || self.has_unpacked.store(true, Ordering::Relaxed))
             }
@@ -188,12 +216,15 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         }
     }
 
-    /// Starts loading the record in `slot` into the CPU cache, unless its page is packed or partly evicted.
+    /// Starts loading the record in `slot` into the CPU cache, unless a split or retirement has compacted its page.
     #[inline]
     pub(crate) fn prefetch(&self, slot: usize) {
         let (page, index_in_page) = Self::page_and_index(slot);
-        if let Some(PageRepresentation::Plain(page)) = self.pages.get(page) {
+        let page = self.pages.get(page);
+        if let Some(PageRepresentation::Plain(page)) = page {
             crate::cpu_cache::prefetch(&page.0[index_in_page]);
+        } else if let Some(PageRepresentation::Restored(page)) = page {
+            page.rows.prefetch(index_in_page);
         }
     }
 
@@ -205,10 +236,30 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         self.read_in_page(page, index_in_page)
     }
 
+    /// Like [`PagedTable::read`], but copies only the field that `select` returns.
+    #[inline]
+    pub(crate) fn read_field<F>(&self, slot: usize, select: impl FnOnce(&T) -> F) -> F {
+        let (page, index_in_page) = Self::page_and_index(slot);
+        if let PageRepresentation::Plain(page) = &self.pages[page] {
+            return select(&page.0[index_in_page]);
+        }
+        select(&self.read_from_compacted_page(page, index_in_page))
+    }
+
     #[inline]
     fn read_in_page(&self, page: usize, index_in_page: usize) -> T {
+        if let PageRepresentation::Plain(page) = &self.pages[page] {
+            return page.0[index_in_page];
+        }
+        self.read_from_compacted_page(page, index_in_page)
+    }
+
+    /// The other cases of [`PagedTable::read`], apart so that the usual one is inlined.
+    #[inline(never)]
+    fn read_from_compacted_page(&self, page: usize, index_in_page: usize) -> T {
         match &self.pages[page] {
             PageRepresentation::Plain(page) => page.0[index_in_page],
+            PageRepresentation::Restored(page) => page.read(index_in_page),
             PageRepresentation::Packed(page) => page.read(index_in_page),
             PageRepresentation::Sparse(sparse) => {
                 sparse.get(index_in_page).copied().unwrap_or_else(|| self.read_evicted(page, index_in_page))
@@ -226,6 +277,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         }
         match &mut self.pages[page] {
             PageRepresentation::Plain(page) => &mut page.0[index_in_page],
+            PageRepresentation::Restored(_) => unreachable!("a page is unpacked when it becomes dirty"),
             PageRepresentation::Packed(page) => {
                 page.get_mut(index_in_page, || *self.has_unpacked.get_mut() = true)
             }
@@ -257,9 +309,19 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         (0..self.len).map(|slot| self.read(slot))
     }
 
+    /// Like [`PagedTable::values`], but faster for a scan of the whole table.
+    pub(crate) fn scan(&self) -> impl Iterator<Item = T> {
+        (0..self.pages.len()).flat_map(|page| self.page_records(page)).take(self.len)
+    }
+
     fn page_records(&self, page: usize) -> Vec<T> {
         match &self.pages[page] {
             PageRepresentation::Plain(plain) => plain.0.to_vec(),
+            PageRepresentation::Restored(restored) => {
+                let mut records = T::new_vec_zeroed(PER_PAGE).expect("allocating a page succeeds");
+                restored.rows.read_all(records.as_mut_bytes());
+                records
+            }
             PageRepresentation::Packed(packed) => (0..PER_PAGE).map(|index| packed.read(index)).collect(),
             PageRepresentation::Sparse(sparse) => {
                 let stored = self.read_checkpoint_records(page).into_iter().enumerate();
@@ -301,6 +363,10 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     pub(crate) fn allocated_bytes(&self) -> usize {
         let bytes = |page: &PageRepresentation<T, PER_PAGE>| match page {
             PageRepresentation::Plain(page) => size_of_val(&**page),
+            PageRepresentation::Restored(page) => {
+                let unpacked = page.unpacked.get().map_or(0, |unpacked| size_of_val(&**unpacked));
+                page.rows.allocated_bytes().saturating_add(unpacked)
+            }
             PageRepresentation::Packed(page) => page.allocated_bytes(),
             PageRepresentation::Sparse(page) => page.allocated_bytes(),
             PageRepresentation::Absent => 0,
@@ -310,6 +376,11 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
 
     #[cold]
     fn mark_dirty(&mut self, page: usize, index_in_page: usize) {
+        if let PageRepresentation::Restored(restored) = &mut self.pages[page] {
+            restored.records();
+            self.pages[page] =
+                PageRepresentation::Plain(restored.unpacked.take().expect("the page was just unpacked"));
+        }
         if self.states[page] == PageCheckpointState::Frozen {
             self.save_frozen_record(page, index_in_page);
             if !self.saved.len().is_multiple_of(WRITES_PER_COPY) {
@@ -333,9 +404,10 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     fn copy_frozen_page(&mut self, page: usize) -> PageCopy {
         let mut bytes = match &self.pages[page] {
             PageRepresentation::Plain(page) => page_bytes(&page.0),
-            PageRepresentation::Packed(_) | PageRepresentation::Sparse(_) | PageRepresentation::Absent => {
-                page_bytes(&self.page_records(page))
-            }
+            PageRepresentation::Restored(_)
+            | PageRepresentation::Packed(_)
+            | PageRepresentation::Sparse(_)
+            | PageRepresentation::Absent => page_bytes(&self.page_records(page)),
         };
         // Apply saved records from newest to oldest: the oldest one for each index has the value at the
         // freeze.
@@ -402,24 +474,39 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let mut page: Box<AlignedPage<T, PER_PAGE>> = empty_page();
         let records = page.0.as_mut_bytes();
         records.copy_from_slice(&bytes[..records.len()]);
-        self.pages.push(PageRepresentation::Plain(page));
+        self.push_clean_page(PageRepresentation::Plain(page));
+    }
+
+    /// Like [`PagedTable::restore_page`], but keeps a column-packed page as it is.
+    pub(crate) fn restore_loaded_page(&mut self, page: LoadedPage<'_>) {
+        match page {
+            LoadedPage::Plain(bytes) => self.restore_page(bytes),
+            LoadedPage::Columns(ColumnPage(rows)) if rows.row_bytes() == size_of::<T>() => {
+                let page = RestoredPage { rows, unpacked: OnceLock::new() };
+                self.push_clean_page(PageRepresentation::Restored(Box::new(page)));
+            }
+            LoadedPage::Columns(page) => self.restore_page(&page.to_bytes()),
+        }
+    }
+
+    fn push_clean_page(&mut self, page: PageRepresentation<T, PER_PAGE>) {
+        self.pages.push(page);
         self.states.push(PageCheckpointState::Clean);
         self.last_saved.push(0);
     }
 
-    /// Returns the records of the most recently restored page with their slots. Records past the end of the
-    /// table are empty.
-    pub(crate) fn last_restored_page(&self) -> impl Iterator<Item = (u32, &T)> {
-        let page = self.pages.len().saturating_sub(1);
-        let first = u32::try_from(page.saturating_mul(PER_PAGE)).unwrap_or(u32::MAX);
-        let records = match self.pages.last() {
-            Some(PageRepresentation::Plain(page)) => &page.0[..],
-            Some(
-                PageRepresentation::Packed(_) | PageRepresentation::Sparse(_) | PageRepresentation::Absent,
-            )
-            | None => &[],
-        };
-        (first..).zip(records)
+    /// Returns the first field of each record in the most recently restored page, including the empty records past the
+    /// end of the table.
+    pub(crate) fn first_fields_of_last_restored_page<F: Record>(&self) -> Vec<F> {
+        let (page, mut fields) = (self.pages.len().saturating_sub(1), vec![F::default(); PER_PAGE]);
+        if let PageRepresentation::Restored(restored) = &self.pages[page] {
+            restored.rows.read_prefixes(fields.as_mut_bytes(), size_of::<F>());
+        } else {
+            for (field, record) in fields.iter_mut().zip(self.page_records(page)) {
+                field.as_mut_bytes().copy_from_slice(&record.as_bytes()[..size_of::<F>()]);
+            }
+        }
+        fields
     }
 
     /// Finishes restoring by setting the record count. Returns `false` if the number of pages does not match
@@ -488,6 +575,36 @@ mod tests {
         assert!(packed.pages.iter().any(|page| matches!(page, PageRepresentation::Packed(_))));
         packed.free_unpacked_records();
         assert!(packed.values().eq(plain.iter().copied()));
+    }
+
+    /// Both tables are restored from the same pages, one from their plain form and one from their column-packed form.
+    #[test]
+    fn column_pages_change_no_record_and_no_checkpoint() {
+        type Table = PagedTable<[u128; 30], { per_page::<[u128; 30]>() }>;
+        let records: Vec<[u128; 30]> = (0..6_000).map(|slot| [slot; 30]).collect();
+        let (mut plain, mut restored) = (Table::new(), Table::new());
+        for bytes in records.chunks(per_page::<[u128; 30]>()).map(page_bytes) {
+            plain.restore_page(&bytes);
+            let page = ColumnPage::decode(&ColumnPage::encode(&bytes, 480).unwrap()).unwrap();
+            restored.restore_loaded_page(LoadedPage::Columns(page));
+        }
+        assert!(plain.restore_len(records.len()) && restored.restore_len(records.len()));
+        assert!(restored.values().eq(records));
+        assert!(restored.allocated_bytes() < plain.allocated_bytes() / 10, "reading unpacks no page");
+        for step in 0..300_u32 {
+            let random = crate::slots::hash_of(u128::from(step));
+            let (value, slot) = (u128::from(random), usize::try_from(random >> 8).unwrap() % plain.len());
+            match random % 16 {
+                0..=2 if !plain.has_frozen() => assert_eq!(restored.freeze(), plain.freeze()),
+                0..=5 => assert!(restored.take_frozen(1) == plain.take_frozen(1), "step {step}"),
+                6..=7 => assert_eq!(restored.push([value; 30]), plain.push([value; 30])),
+                8..=12 => assert_eq!(restored.get(slot), plain.get(slot)),
+                _ => (restored.get_mut(slot)[slot % 30], plain.get_mut(slot)[slot % 30]) = (value, value),
+            }
+            assert_eq!(restored.read_field(slot, |record| *record), *plain.get(slot));
+        }
+        assert!(restored.pages.iter().any(|page| matches!(page, PageRepresentation::Restored(_))));
+        assert!(restored.values().eq(plain.iter().copied()));
     }
 
     proptest! {

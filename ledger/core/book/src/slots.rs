@@ -8,6 +8,10 @@
 //! **Invariants.** The table is at most three quarters full. The hash function never changes, because all
 //! replicas must agree. Removal shifts entries back to close the gap, so there are no tombstones.
 
+mod bulk;
+
+pub(crate) use bulk::PARTITION_COUNT;
+
 /// Hashes an id with two rounds of folded 64 x 64 -> 128 bit multiplication.
 #[inline]
 pub fn hash_of(id: u128) -> u32 {

@@ -11,24 +11,25 @@ use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::callers::CallerTrackingState;
-use crate::collections::{CollectionCaseRegister, CollectionTables};
+use crate::collections::{CollectionCaseRecord, CollectionCaseRegister, CollectionTables};
 use crate::decision::register::{DecisionTable, Decisions};
 use crate::deposit::register::{ClosingBalanceTable, DepositTable, Deposits};
 use crate::deposit::value_days::PackedValueDaysTable;
 use crate::error::RestoreError;
 use crate::journal::{Chunk, OpeningBalance, PartPost};
 use crate::loan::loans::Loans;
+use crate::loan::register::{EventRecord, LoanRecord, OriginationRecord};
 use crate::loan::{LoanTableRecordCounts, LoanTables};
 use crate::microfinance::MicrofinanceRegister;
-use crate::pages::{PAGE_BYTES, PagedTable, Record, page_bytes, per_page};
+use crate::pages::{LoadedPage, PAGE_BYTES, PagedTable, Record, page_bytes, per_page};
 use crate::payment_files::Batches;
 use crate::pendings::{Pending, Pendings};
 use crate::purpose::register::Purposes;
-use crate::quantity::Timestamp;
+use crate::quantity::{AccountId, Timestamp};
 use crate::receivables::register::{ReceivableTables, Receivables};
 use crate::restored_index::RestoreIndexBuilder;
 use crate::retirement::{
-    PageSource, RecordRetirementState, RetiredListError, SkippedPages, TieredTables,
+    PageSource, PageSourceError, RecordRetirementState, RetiredListError, SkippedPages, TieredTables,
     is_retirement_metadata_table,
 };
 use crate::tail::Tail;
@@ -92,6 +93,19 @@ pub struct Frozen {
     pub header: Header,
     /// The pages of the open chunk. They are copied immediately and total at most 17 MiB.
     pub pages: Vec<TablePage>,
+}
+
+/// Returns the record size of a table whose pages may be stored as a [`ColumnPage`](crate::pages::ColumnPage).
+pub fn column_page_record_bytes(table: u16) -> Option<u16> {
+    let sizes = [
+        (Table::Accounts, size_of::<crate::account::Account>()),
+        (Table::LoanRecords, size_of::<LoanRecord>()),
+        (Table::LoanFacts, size_of::<OriginationRecord>()),
+        (Table::LoanEvents, size_of::<EventRecord>()),
+        (Table::CollectionCases, size_of::<CollectionCaseRecord>()),
+    ];
+    let (_, bytes) = sizes.into_iter().find(|(candidate, _)| candidate.number() == table)?;
+    u16::try_from(bytes).ok()
 }
 
 fn len_to_u64(len: usize) -> u64 {
@@ -281,9 +295,14 @@ impl Restore {
         Ok(self.skipped.clone())
     }
 
-    fn restore_account_page(&mut self, bytes: &[u8]) {
-        self.accounts.restore_page(bytes);
-        self.account_ids.add_page(self.accounts.last_restored_page().map(|(_, account)| account.id.get()));
+    fn restore_account_page(&mut self, page: LoadedPage<'_>) {
+        self.accounts.restore_loaded_page(page);
+        const { assert!(core::mem::offset_of!(crate::account::Account, id) == 0) };
+        let mut ids: Vec<AccountId> = self.accounts.first_fields_of_last_restored_page();
+        let count = usize::try_from(self.header.accounts).unwrap_or(usize::MAX);
+        ids.truncate(count.saturating_sub(self.account_ids.added_count()));
+        self.account_ids.add_page(ids.iter().map(|id| id.get()));
+        self.loan_tables.add_accounts(ids.into_iter());
     }
 
     /// Adds one page.
@@ -291,11 +310,26 @@ impl Restore {
     /// # Errors
     /// Returns an error message if the page has an unknown table, is out of order or has the wrong size.
     pub fn page(&mut self, table: u16, page: u32, bytes: &[u8]) -> Result<(), String> {
-        self.add_page(table, page, bytes).map_err(|error| error.to_string())
+        self.add_page(table, page, LoadedPage::Plain(bytes)).map_err(|error| error.to_string())
     }
 
-    fn add_page(&mut self, table: u16, page: u32, bytes: &[u8]) -> Result<(), RestoreError> {
-        if bytes.len() != PAGE_BYTES {
+    /// Like [`Restore::page`], but keeps a column-packed page in that form.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Restore::page`].
+    pub fn loaded_page(
+        &mut self,
+        table: u16,
+        page: u32,
+        loaded: LoadedPage<'_>,
+    ) -> Result<(), PageSourceError> {
+        Ok(self.add_page(table, page, loaded)?)
+    }
+
+    fn add_page(&mut self, table: u16, page: u32, loaded: LoadedPage<'_>) -> Result<(), RestoreError> {
+        if let LoadedPage::Plain(bytes) = loaded
+            && bytes.len() != PAGE_BYTES
+        {
             return Err(RestoreError::PageSize { table, page, bytes: bytes.len(), expected: PAGE_BYTES });
         }
         let expected = self.next.entry(table).or_default();
@@ -310,17 +344,28 @@ impl Restore {
             return Err(RestoreError::PageOutOfOrder { table, page, expected: *expected });
         }
         *expected = page.saturating_add(1);
+        match loaded {
+            LoadedPage::Columns(columns) if column_page_record_bytes(table).is_none() => {
+                self.restore_page(table, LoadedPage::Plain(&columns.to_bytes()))
+            }
+            LoadedPage::Plain(_) | LoadedPage::Columns(_) => self.restore_page(table, loaded),
+        }
+    }
+
+    /// Restores a page, which is plain unless [`column_page_record_bytes`] lists its table.
+    fn restore_page(&mut self, table: u16, page: LoadedPage<'_>) -> Result<(), RestoreError> {
+        let bytes = if let LoadedPage::Plain(bytes) = page { bytes } else { &[] };
         match Table::from_number(table) {
-            Some(Table::Accounts) => self.restore_account_page(bytes),
+            Some(Table::Accounts) => self.restore_account_page(page),
             Some(Table::Limits) => self.limits.restore_page(bytes),
             Some(Table::Pendings) => self.pendings.restore_page(bytes),
             Some(Table::Records) => self.records.restore_page(bytes),
             Some(Table::Touches) => self.opening_balances.restore_page(bytes),
             Some(Table::PartPosts) => self.part_posts.restore_page(bytes),
             Some(Table::Loans) => self.loans.extend_from_slice(bytes),
-            Some(Table::LoanRecords) => self.loan_tables.restore_records(bytes),
-            Some(Table::LoanFacts) => self.loan_tables.facts.restore_page(bytes),
-            Some(Table::LoanEvents) => self.loan_tables.restore_events(bytes),
+            Some(Table::LoanRecords) => self.loan_tables.restore_records(page),
+            Some(Table::LoanFacts) => self.loan_tables.facts.restore_loaded_page(page),
+            Some(Table::LoanEvents) => self.loan_tables.restore_events(page),
             Some(Table::LoanOrders) => self.loan_tables.orders.lines.restore_page(bytes),
             Some(Table::LoanTerms) => self.loan_tables.terms.lines.restore_page(bytes),
             Some(Table::Batches) => self.batches.extend_from_slice(bytes),
@@ -329,7 +374,8 @@ impl Restore {
             Some(Table::Microfinance) => self.microfinance.extend_from_slice(bytes),
             Some(Table::Decisions) => self.decisions.extend_from_slice(bytes),
             Some(Table::DecisionRecords) => self.decision_records.restore_page(bytes),
-            Some(table @ (Table::Collections | Table::CollectionCases | Table::MonthEndTotals)) => {
+            Some(Table::CollectionCases) => self.collections.restore_cases(page),
+            Some(table @ (Table::Collections | Table::MonthEndTotals)) => {
                 self.collections.restore_page(table, bytes);
             }
             Some(Table::Receivables) => self.receivables.bytes.extend_from_slice(bytes),
@@ -382,7 +428,7 @@ impl Restore {
         if !self.loan_tables.finish() {
             return Err(RestoreError::LoanCount { count: header.loans });
         }
-        let accounts = Accounts::restore(self.accounts, self.limits, self.account_ids.finish());
+        let accounts = Accounts::restore(self.accounts, self.limits, self.account_ids.finish().index);
         let mut loans = Loans::restore(loans, self.loan_tables, &accounts)?;
         loans.behaviour = self.behaviour;
         let slot = |id, record| accounts.slot_of(id).ok_or(RestoreError::UnknownAccount { record });

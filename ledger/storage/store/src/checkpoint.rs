@@ -17,7 +17,8 @@
 //!
 //! Limits: pages of [`PAGE_BYTES`], a header of [`HEADER_BYTES_MAX`], 2^32 slots of [`SLOT_BYTES`].
 //!
-//! Deliberately out of scope: the meaning of the pages (the caller owns the header and the tables), returning
+//! Deliberately out of scope: the meaning of the pages (the caller owns the header and the tables; only their record
+//! sizes are known here, for packing by column), returning
 //! space in the slot file to the file system, and threads (the owner writes a draft concurrently with the
 //! book).
 //!
@@ -35,7 +36,7 @@ mod tests;
 
 pub use draft::CheckpointDraft;
 pub use error::CheckpointError;
-pub use generation::{Generation, PageVisitor};
+pub use generation::{Generation, LoadedPageVisitor, PageVisitor};
 pub use marker::CorruptionMarker;
 pub use page_location::PageLocation;
 

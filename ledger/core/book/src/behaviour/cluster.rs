@@ -83,6 +83,8 @@ rules! {
     indexes_ascending_ids_as_ranges since SIXTH;
     /// A shard's log entries omit the bytes that all records of a command share.
     compresses_log_entries since SIXTH;
+    /// Checkpoints store the pages of accounts and loans packed by column, which earlier releases cannot read.
+    packs_checkpoint_pages_by_column since SIXTH;
 
     /// Changes to customer records are ordered by the log of the customer's shard.
     logs_customer_records since SIXTH;

@@ -94,7 +94,7 @@ pub(super) fn month_start(day: Day) -> Day {
 /// A loan's assignment and reminders, and its figures at the last month-end.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(super) struct CollectionCaseRecord {
+pub(crate) struct CollectionCaseRecord {
     /// See [`LoanPerformance::principal`].
     principal: u64,
     collected: u64,

@@ -25,6 +25,7 @@ mod retirement;
 mod view;
 
 pub(crate) use lending::AllLoans;
+pub(crate) use measures::CollectionCaseRecord;
 pub use measures::{DAYS_PAST_DUE_BUCKETS, LoanTally, Measure, ROLL_RATE_STATES, month_number};
 pub use order::{CollectionAction, CollectionCaseOperation, LABEL_BYTES_MAX, is_valid_label};
 pub(crate) use register::CollectionTables;

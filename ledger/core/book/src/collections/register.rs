@@ -14,7 +14,7 @@ use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::register::{LoanSlot, to_usize};
 use crate::microfinance::register::TakingsLoanKey;
-use crate::pages::{AnyTieredTable, PageCopy, PagedTable, TieredTable, per_page};
+use crate::pages::{AnyTieredTable, LoadedPage, PageCopy, PagedTable, TieredTable, per_page};
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
@@ -138,10 +138,13 @@ impl CollectionTables {
         (Table::CollectionCases, &mut self.records)
     }
 
+    pub(crate) fn restore_cases(&mut self, page: LoadedPage<'_>) {
+        self.records.restore_loaded_page(page);
+    }
+
+    /// Restores a page of one of the other two tables.
     pub(crate) fn restore_page(&mut self, table: Table, bytes: &[u8]) {
-        if table == Table::CollectionCases {
-            self.records.restore_page(bytes);
-        } else if table == Table::MonthEndTotals {
+        if table == Table::MonthEndTotals {
             self.totals.restore_page(bytes);
         } else {
             self.bytes.extend_from_slice(bytes);

@@ -10,22 +10,40 @@
     reason = "positions are bounded by the bits of one page, and values by their column's minimum and maximum"
 )]
 
+use zerocopy::IntoBytes;
+
 /// The size of a column in bytes.
 pub(super) const COLUMN_BYTES: usize = 4;
 
 /// The number of bytes read at once. It covers 32 bits at any bit offset.
 const READ_WINDOW_BYTES: usize = 8;
 
+/// A column whose value differs between rows.
 #[derive(Clone, Copy)]
-struct PackedColumnLayout {
+struct VaryingColumn {
     min: u32,
-    /// The number of bits per row, from 0 to 32.
+    /// The column's position in a row.
+    number: u16,
+    /// The number of bits per row, from 1 to 32.
     width: u8,
 }
 
+impl VaryingColumn {
+    /// Returns the value whose difference is stored at a bit position.
+    #[inline]
+    fn value_at(self, bits: &[u8], position: usize) -> [u8; COLUMN_BYTES] {
+        let window = bits[position / 8..].first_chunk().expect("the rows are followed by padding");
+        let difference = (u64::from_le_bytes(*window) >> (position % 8)) & ((1_u64 << self.width) - 1);
+        let [low @ .., _, _, _, _] = (u64::from(self.min) + difference).to_le_bytes();
+        low
+    }
+}
+
 /// Packed rows. See the module documentation.
-pub(super) struct PackedRows {
-    layout: Box<[PackedColumnLayout]>,
+pub(crate) struct PackedRows {
+    /// A row with the minimum of every column.
+    minimums: Box<[u8]>,
+    varying: Box<[VaryingColumn]>,
     row_bits: usize,
     /// The rows, followed by [`READ_WINDOW_BYTES`] of padding.
     bits: Box<[u8]>,
@@ -35,68 +53,135 @@ fn column_values(row: &[u8]) -> impl Iterator<Item = u32> {
     row.as_chunks::<COLUMN_BYTES>().0.iter().map(|bytes| u32::from_le_bytes(*bytes))
 }
 
-fn compute_column_layout(rows: &[u8], row_bytes: usize) -> Box<[PackedColumnLayout]> {
-    let mut ranges = vec![(u32::MAX, 0_u32); row_bytes / COLUMN_BYTES];
+/// Returns a row with the minimum of every column, and the width of every column.
+fn minimums_and_widths(rows: &[u8], row_bytes: usize) -> (Vec<u8>, Vec<u8>) {
+    let columns = row_bytes / COLUMN_BYTES;
+    let (mut minimums, mut maximums) = (vec![u32::MAX; columns], vec![0_u32; columns]);
     for row in rows.chunks_exact(row_bytes) {
-        for ((min, max), value) in ranges.iter_mut().zip(column_values(row)) {
+        for ((min, max), value) in minimums.iter_mut().zip(&mut maximums).zip(column_values(row)) {
             (*min, *max) = (value.min(*min), value.max(*max));
         }
     }
-    let column = |(min, max): (u32, u32)| {
-        let width = u32::BITS - max.saturating_sub(min).leading_zeros();
-        PackedColumnLayout { min, width: width.to_le_bytes()[0] }
-    };
-    ranges.into_iter().map(column).collect()
+    let width =
+        |(min, max): (&u32, u32)| (u32::BITS - max.saturating_sub(*min).leading_zeros()).to_le_bytes()[0];
+    (minimums.as_bytes().to_vec(), minimums.iter().zip(maximums).map(width).collect())
 }
 
 impl PackedRows {
+    fn without_rows(minimums: &[u8], widths: &[u8]) -> Self {
+        let columns = (0..=u16::MAX).zip(column_values(minimums)).zip(widths);
+        let columns = columns.map(|((number, min), width)| VaryingColumn { min, number, width: *width });
+        Self {
+            minimums: minimums.into(),
+            varying: columns.filter(|column| column.width > 0).collect(),
+            row_bits: widths.iter().copied().map(usize::from).sum(),
+            bits: Box::default(),
+        }
+    }
+
+    /// Returns the size of `bits` for this many rows.
+    fn packed_bytes(&self, count: usize) -> usize {
+        (self.row_bits * count).div_ceil(8) + READ_WINDOW_BYTES
+    }
+
     /// Packs consecutive rows of `row_bytes` each, which must be a positive multiple of [`COLUMN_BYTES`].
-    pub(super) fn pack(rows: &[u8], row_bytes: usize) -> Self {
+    pub(crate) fn pack(rows: &[u8], row_bytes: usize) -> Self {
         assert!(row_bytes.is_multiple_of(COLUMN_BYTES), "a row consists of whole columns");
-        let layout = compute_column_layout(rows, row_bytes);
-        let row_bits: usize = layout.iter().map(|column| usize::from(column.width)).sum();
-        let mut bits =
-            Vec::with_capacity((row_bits * (rows.len() / row_bytes)).div_ceil(8) + READ_WINDOW_BYTES);
-        let (mut buffer, mut buffered_bits) = (0_u64, 0_u8);
+        let (minimums, widths) = minimums_and_widths(rows, row_bytes);
+        let packed = Self::without_rows(&minimums, &widths);
+        let mut bits = vec![0; packed.packed_bytes(rows.len() / row_bytes)];
+        let (mut buffer, mut buffered_bits, mut written) = (0_u64, 0_usize, 0_usize);
         for row in rows.chunks_exact(row_bytes) {
-            for (column, value) in layout.iter().zip(column_values(row)) {
+            let values = row.as_chunks::<COLUMN_BYTES>().0;
+            for column in &packed.varying {
+                let value = u32::from_le_bytes(values[usize::from(column.number)]);
                 buffer |= u64::from(value - column.min) << buffered_bits;
-                buffered_bits += column.width;
-                if buffered_bits >= 32 {
-                    bits.extend_from_slice(&buffer.to_le_bytes()[..4]);
-                    (buffer, buffered_bits) = (buffer >> 32, buffered_bits - 32);
-                }
+                buffered_bits += usize::from(column.width);
+                bits[written..written + READ_WINDOW_BYTES].copy_from_slice(&buffer.to_le_bytes());
+                let full_bytes = buffered_bits / 8;
+                (buffer, buffered_bits) = (buffer >> (full_bytes * 8), buffered_bits % 8);
+                written += full_bytes;
             }
         }
-        bits.extend_from_slice(&buffer.to_le_bytes()[..usize::from(buffered_bits.div_ceil(8))]);
-        bits.extend_from_slice(&[0; READ_WINDOW_BYTES]);
-        Self { layout, row_bits, bits: bits.into_boxed_slice() }
+        Self { bits: bits.into_boxed_slice(), ..packed }
+    }
+
+    /// Appends the stored form: the row of minimums, a byte with the width of each column, and the padded rows.
+    pub(crate) fn encode(&self, bytes: &mut Vec<u8>) {
+        let mut widths = vec![0; self.row_bytes() / COLUMN_BYTES];
+        for column in &self.varying {
+            widths[usize::from(column.number)] = column.width;
+        }
+        for part in [&self.minimums, &widths[..], &self.bits] {
+            bytes.extend_from_slice(part);
+        }
+    }
+
+    /// Reads the stored form of `count` rows. Returns `None` if a width or the length is invalid.
+    pub(crate) fn decode(bytes: &[u8], row_bytes: usize, count: usize) -> Option<Self> {
+        let (minimums, rest) = bytes.split_at_checked(row_bytes)?;
+        let (widths, bits) = rest.split_at_checked(row_bytes / COLUMN_BYTES)?;
+        let packed = Self::without_rows(minimums, widths);
+        let is_valid = row_bytes.is_multiple_of(COLUMN_BYTES)
+            && widths.iter().all(|width| u32::from(*width) <= u32::BITS)
+            && bits.len() == packed.packed_bytes(count);
+        is_valid.then(|| Self { bits: bits.into(), ..packed })
+    }
+
+    /// Returns the size of an unpacked row.
+    pub(crate) fn row_bytes(&self) -> usize {
+        self.minimums.len()
     }
 
     /// Unpacks the row with this number into `row`.
-    pub(super) fn read(&self, number: usize, row: &mut [u8]) {
-        let mut position = number * self.row_bits;
-        for (column, bytes) in self.layout.iter().zip(row.as_chunks_mut::<COLUMN_BYTES>().0) {
-            let window = self.bits[position / 8..]
-                .first_chunk::<READ_WINDOW_BYTES>()
-                .expect("the rows are followed by padding");
-            let difference = (u64::from_le_bytes(*window) >> (position % 8)) & ((1_u64 << column.width) - 1);
-            let difference = u32::try_from(difference).expect("a column has at most 32 bits");
-            *bytes = (column.min + difference).to_le_bytes();
+    #[inline]
+    pub(crate) fn read(&self, number: usize, row: &mut [u8]) {
+        row.copy_from_slice(&self.minimums);
+        let (values, mut position) = (row.as_chunks_mut::<COLUMN_BYTES>().0, number * self.row_bits);
+        for column in &self.varying {
+            values[usize::from(column.number)] = column.value_at(&self.bits, position);
             position += usize::from(column.width);
         }
     }
 
+    /// Unpacks as many rows as fit in `rows`, from the first.
+    pub(crate) fn read_all(&self, rows: &mut [u8]) {
+        self.read_prefixes(rows, self.row_bytes());
+    }
+
+    /// Like [`PackedRows::read_all`], for the whole columns in the first `prefix_bytes` of each row.
+    #[inline]
+    pub(crate) fn read_prefixes(&self, rows: &mut [u8], prefix_bytes: usize) {
+        for row in rows.chunks_exact_mut(prefix_bytes) {
+            row.copy_from_slice(&self.minimums[..prefix_bytes]);
+        }
+        let (values, columns, mut first) =
+            (rows.as_chunks_mut::<COLUMN_BYTES>().0, prefix_bytes / COLUMN_BYTES, 0);
+        for column in self.varying.iter().take_while(|column| usize::from(column.number) < columns) {
+            let mut position = first;
+            for row in values.chunks_exact_mut(columns) {
+                row[usize::from(column.number)] = column.value_at(&self.bits, position);
+                position += self.row_bits;
+            }
+            first += usize::from(column.width);
+        }
+    }
+
+    /// Starts loading a row into the CPU cache.
+    #[inline]
+    pub(crate) fn prefetch(&self, number: usize) {
+        crate::cpu_cache::prefetch(&self.bits[number * self.row_bits / 8]);
+    }
+
     /// Returns the number of bytes allocated.
-    pub(super) fn allocated_bytes(&self) -> usize {
-        size_of_val(&*self.layout) + self.bits.len()
+    pub(crate) fn allocated_bytes(&self) -> usize {
+        self.minimums.len() + size_of_val(&*self.varying) + self.bits.len()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use zerocopy::IntoBytes;
 
     #[test]
     fn rows_round_trip_at_every_width_and_offset() {
@@ -111,6 +196,10 @@ mod tests {
                 columns.read(number, actual.as_mut_bytes());
                 assert_eq!(actual, *expected, "width {width}, row {number}");
             }
+            let (mut stored, mut all) = (Vec::new(), vec![[9_u32; 4]; rows.len()]);
+            columns.encode(&mut stored);
+            PackedRows::decode(&stored, 16, rows.len()).unwrap().read_all(all.as_mut_bytes());
+            assert_eq!(all, rows, "width {width}");
         }
     }
 }

@@ -11,5 +11,6 @@ mod columns;
 mod index;
 mod page;
 
+pub(crate) use columns::PackedRows;
 pub(crate) use index::PackedIndex;
 pub(crate) use page::PackedPage;

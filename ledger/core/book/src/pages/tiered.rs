@@ -13,7 +13,7 @@
 use super::id_index::IdIndex;
 use super::sparse::{ResidencyBitmap, SparsePage};
 use super::storage::CachedPageSource;
-use super::{PageCheckpointState, PageRepresentation, PagedTable, Record, page_bytes};
+use super::{LoadedPage, PageRepresentation, PagedTable, Record, page_bytes};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::tables::{Table, TablePage};
 use sha2::{Digest, Sha256};
@@ -109,20 +109,22 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     #[inline]
     pub(crate) fn is_resident(&self, slot: usize) -> bool {
         match &self.table.pages[slot / PER_PAGE] {
-            PageRepresentation::Plain(_) | PageRepresentation::Packed(_) => true,
+            PageRepresentation::Plain(_)
+            | PageRepresentation::Restored(_)
+            | PageRepresentation::Packed(_) => true,
             PageRepresentation::Sparse(page) => page.residency.contains(slot % PER_PAGE),
             PageRepresentation::Absent => false,
         }
     }
 
-    /// Returns the record in `slot`, which must exist. It is borrowed if it is in memory.
+    /// Returns the record in `slot`, which must exist. It is borrowed if its page is in the plain form.
     #[inline]
     pub(crate) fn get(&self, slot: usize) -> Cow<'_, T> {
-        if self.is_resident(slot) {
-            Cow::Borrowed(self.table.get(slot))
-        } else {
-            Cow::Owned(self.table.read_evicted(slot / PER_PAGE, slot % PER_PAGE))
+        let (page, index_in_page) = (slot / PER_PAGE, slot % PER_PAGE);
+        if let PageRepresentation::Plain(page) = &self.table.pages[page] {
+            return Cow::Borrowed(&page.0[index_in_page]);
         }
+        Cow::Owned(self.table.read_from_compacted_page(page, index_in_page))
     }
 
     /// See [`PagedTable::prefetch`].
@@ -170,16 +172,17 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
 
     /// Returns the resident records of a page with their slots, including the empty ones after the table's end.
     fn resident_records_in_page(&self, page: usize) -> impl Iterator<Item = (usize, T)> {
-        // A restart scans all records, so the usual page is iterated as a slice.
-        let (plain, other_count): (&[T], usize) = match &self.table.pages[page] {
-            PageRepresentation::Plain(plain) => (&plain.0, 0),
-            PageRepresentation::Packed(_) | PageRepresentation::Sparse(_) => (&[], PER_PAGE),
-            PageRepresentation::Absent => (&[], 0),
+        // Reports scan all records, so the usual page is iterated as a slice.
+        let (plain, other_count): (Cow<'_, [T]>, usize) = match &self.table.pages[page] {
+            PageRepresentation::Plain(plain) => (Cow::Borrowed(&plain.0), 0),
+            PageRepresentation::Restored(_) => (Cow::Owned(self.table.page_records(page)), 0),
+            PageRepresentation::Packed(_) | PageRepresentation::Sparse(_) => (Cow::default(), PER_PAGE),
+            PageRepresentation::Absent => (Cow::default(), 0),
         };
         let first = page * PER_PAGE;
         let others = (first..first + other_count).filter(|slot| self.is_resident(*slot));
-        (first..first + plain.len())
-            .zip(plain.iter().copied())
+        (0..plain.len())
+            .map(move |index| (first + index, plain[index]))
             .chain(others.map(|slot| (slot, self.read(slot))))
     }
 
@@ -192,7 +195,9 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     /// Returns the number of records that are not in memory.
     pub(crate) fn evicted_count(&self) -> usize {
         let evicted = |page: &PageRepresentation<T, PER_PAGE>| match page {
-            PageRepresentation::Plain(_) | PageRepresentation::Packed(_) => 0,
+            PageRepresentation::Plain(_)
+            | PageRepresentation::Restored(_)
+            | PageRepresentation::Packed(_) => 0,
             PageRepresentation::Sparse(page) => PER_PAGE - page.residency.resident_count(),
             PageRepresentation::Absent => PER_PAGE,
         };
@@ -322,26 +327,45 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
 
     fn restore_absent_pages(&mut self) {
         while self.layouts.get(self.table.pages.len()) == Some(&PageResidency::Absent) {
-            self.table.pages.push(PageRepresentation::Absent);
-            self.table.states.push(PageCheckpointState::Clean);
-            self.table.last_saved.push(0);
+            self.table.push_clean_page(PageRepresentation::Absent);
         }
     }
 
     /// Appends the next checkpoint page that is not skipped.
     pub(crate) fn restore_page(&mut self, bytes: &[u8]) {
+        self.restore_loaded_page(LoadedPage::Plain(bytes));
+    }
+
+    /// See [`PagedTable::restore_loaded_page`].
+    pub(crate) fn restore_loaded_page(&mut self, loaded: LoadedPage<'_>) {
         self.restore_absent_pages();
         let page = self.table.pages.len();
-        self.table.restore_page(bytes);
+        self.table.restore_loaded_page(loaded);
         if let Some(PageResidency::Sparse(residency)) = self.layouts.get(page) {
             let sparse = SparsePage::new(residency.clone(), &self.table.page_records(page));
             self.table.pages[page] = PageRepresentation::Sparse(Box::new(sparse));
         }
     }
 
-    /// Returns the resident records of the most recently restored page. Those past the table's end are empty.
-    pub(crate) fn last_restored_page(&self) -> impl Iterator<Item = (usize, T)> {
-        self.resident_records_in_page(self.table.pages.len() - 1)
+    /// Visits the resident records of the most recently restored page. Those past the table's end are empty.
+    #[inline]
+    pub(crate) fn visit_last_restored_page(&self, mut visit: impl FnMut(usize, &T)) {
+        let page = self.table.pages.len() - 1;
+        let (records, is_sparse) = match &self.table.pages[page] {
+            PageRepresentation::Plain(plain) => (Cow::Borrowed(&plain.0[..]), false),
+            PageRepresentation::Sparse(sparse) => {
+                let records = (0..PER_PAGE).map(|index| sparse.get(index).copied().unwrap_or_default());
+                (records.collect(), true)
+            }
+            PageRepresentation::Restored(_) | PageRepresentation::Packed(_) | PageRepresentation::Absent => {
+                (Cow::Owned(self.table.page_records(page)), false)
+            }
+        };
+        for (slot, record) in (page * PER_PAGE..).zip(records.iter()) {
+            if !is_sparse || self.is_resident(slot) {
+                visit(slot, record);
+            }
+        }
     }
 
     /// See [`PagedTable::restore_len`].
@@ -371,7 +395,9 @@ impl<T: Record, const PER_PAGE: usize> AnyTieredTable for TieredTable<T, PER_PAG
             index.encode(writer);
         }
         let kind = |page: &PageRepresentation<T, PER_PAGE>| match page {
-            PageRepresentation::Plain(_) | PageRepresentation::Packed(_) => 1_u8,
+            PageRepresentation::Plain(_)
+            | PageRepresentation::Restored(_)
+            | PageRepresentation::Packed(_) => 1_u8,
             PageRepresentation::Absent => 2,
             PageRepresentation::Sparse(_) => 3,
         };

@@ -10,6 +10,8 @@ use super::{
 };
 use crate::background::WRITE_CHUNK_BYTES;
 use crate::disk::BlockAlignedBuffer;
+use fen_book::pages::ColumnPage;
+use fen_book::snapshot::column_page_record_bytes;
 use std::sync::Arc;
 
 /// The number of slots by which the file grows at a time (4 MiB).
@@ -28,6 +30,8 @@ pub struct CheckpointDraft<'s> {
     run: PageWriteBuffer,
     /// The buffer for compressing pages. Empty if pages are written uncompressed.
     compressed: Vec<u8>,
+    /// Whether the large tables are stored as column-packed pages.
+    packs_columns: bool,
     written: u64,
     finished: bool,
 }
@@ -57,6 +61,7 @@ impl<'s> CheckpointDraft<'s> {
             slots: size / SLOT_BYTES as u64,
             run,
             compressed: vec![0; lz4_flex::block::get_maximum_output_size(PAGE_BYTES)],
+            packs_columns: false,
             written: 0,
             finished: false,
         })
@@ -75,7 +80,7 @@ impl<'s> CheckpointDraft<'s> {
     pub fn put_page(&mut self, id: PageId, page: &[u8]) -> Result<(), CheckpointError> {
         assert!(page.len() == PAGE_BYTES, "a page must be {PAGE_BYTES} bytes");
         assert!(!self.finished, "cannot add a page to a finished draft");
-        let mut location = self.compress_and_hash(page);
+        let mut location = self.compress_and_hash(id, page);
         location.slot = self.allocate_slots(location.slot_count())?;
         let is_contiguous = to_usize(self.run.first) + self.run.slots == to_usize(location.slot);
         let start = self.run.slots * SLOT_BYTES;
@@ -101,10 +106,24 @@ impl<'s> CheckpointDraft<'s> {
         self.compressed = Vec::new();
     }
 
+    /// Stores the following pages of accounts and loans packed by column, unless the draft is uncompressed. Releases up
+    /// to 0.3.0 cannot read this checkpoint or any later one.
+    pub fn enable_column_pages(&mut self) {
+        self.packs_columns = !self.compressed.is_empty();
+        self.manifest.may_have_column_pages |= self.packs_columns;
+    }
+
     /// Compresses a page if that saves a slot, and returns its stored size, checksum and hash.
-    fn compress_and_hash(&mut self, page: &[u8]) -> PageLocation {
-        // Compression fails if the buffer is empty, so the page is stored uncompressed.
-        let compressed = lz4_flex::block::compress_into(page, &mut self.compressed).unwrap_or(PAGE_BYTES);
+    fn compress_and_hash(&mut self, id: PageId, page: &[u8]) -> PageLocation {
+        let record_bytes = column_page_record_bytes(id.table).filter(|_| self.packs_columns);
+        let compressed = if let Some(columns) = record_bytes.and_then(|bytes| ColumnPage::encode(page, bytes))
+        {
+            self.compressed[..columns.len()].copy_from_slice(&columns);
+            columns.len()
+        } else {
+            // Compression fails if the buffer is empty, so the page is stored uncompressed.
+            lz4_flex::block::compress_into(page, &mut self.compressed).unwrap_or(PAGE_BYTES)
+        };
         let saves_a_slot = compressed <= PAGE_BYTES - SLOT_BYTES;
         let stored = if saves_a_slot { &self.compressed[..compressed] } else { page };
         let mut hash = [0; 16];

@@ -1,10 +1,11 @@
 //! Read access to one checkpoint.
 
 use super::manifest::Manifest;
-use super::page_location::PageLocation;
+use super::page_location::{DecodedPage, PageLocation};
 use super::{CheckpointError, PAGE_BYTES, PAGES_NAME, PageId, SLOT_BYTES};
 use crate::disk::{BlockAlignedBuffer, File};
 use crossbeam_channel::bounded;
+use fen_book::pages::{LoadedPage, PageSourceError};
 use std::sync::Arc;
 use std::{iter, thread};
 
@@ -19,11 +20,17 @@ const READ_AHEAD_THREADS: usize = 3;
 /// The number of runs that each thread reads ahead (4 MiB).
 const READ_AHEAD_RUNS: usize = 2;
 
+/// The same for runs of column-packed pages, if the visitor keeps them in that form, so that they cost no extra memory.
+const READ_AHEAD_PACKED_RUNS: usize = 256;
+
 /// A run of contiguous pages.
 type PageRun<'g> = Vec<(PageId, &'g PageLocation)>;
 
 /// A callback that receives each page. Returning an error stops the read.
 pub type PageVisitor<'v> = dyn FnMut(PageId, &[u8]) -> Result<(), String> + 'v;
+
+/// Like [`PageVisitor`], for a callback that accepts column-packed pages.
+pub type LoadedPageVisitor<'v> = dyn FnMut(PageId, LoadedPage<'_>) -> Result<(), PageSourceError> + 'v;
 
 /// A finished checkpoint. Its pages do not change as long as it is held.
 pub struct Generation {
@@ -93,8 +100,9 @@ impl Generation {
         let mut stored = vec![0; location.bytes];
         let read_result = self.pages.read_at(&mut stored, location.offset());
         read_result.map_err(CheckpointError::map_disk_error(PAGES_NAME, "reading"))?;
-        if !location.verify_and_decompress(&stored, page) {
-            return Err(corrupt_page_error(id, location));
+        let decoded = location.verify_and_decode(&stored, page);
+        if let DecodedPage::Columns(columns) = decoded.ok_or_else(|| corrupt_page_error(id, location))? {
+            columns.unpack_into(page);
         }
         Ok(true)
     }
@@ -116,38 +124,76 @@ impl Generation {
         is_wanted: &dyn Fn(PageId) -> bool,
         visit: &mut PageVisitor<'_>,
     ) -> Result<(), CheckpointError> {
+        let mut unpacked = BlockAlignedBuffer::zeroed(PAGE_BYTES);
+        self.load_pages(is_wanted, READ_AHEAD_RUNS, &mut |id, page| match page {
+            LoadedPage::Plain(bytes) => Ok(visit(id, bytes)?),
+            LoadedPage::Columns(columns) => {
+                columns.unpack_into(unpacked.as_mut_slice());
+                Ok(visit(id, unpacked.as_slice())?)
+            }
+        })
+    }
+
+    /// Like [`Self::load_where`], for a visitor that keeps column-packed pages in memory.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Self::load`].
+    pub fn load_packed_where(
+        &self,
+        is_wanted: &dyn Fn(PageId) -> bool,
+        visit: &mut LoadedPageVisitor<'_>,
+    ) -> Result<(), CheckpointError> {
+        self.load_pages(is_wanted, READ_AHEAD_PACKED_RUNS, visit)
+    }
+
+    fn load_pages(
+        &self,
+        is_wanted: &dyn Fn(PageId) -> bool,
+        runs_ahead: usize,
+        visit: &mut LoadedPageVisitor<'_>,
+    ) -> Result<(), CheckpointError> {
         let wanted: PageRun<'_> = self.pages().filter(|(id, _)| is_wanted(*id)).collect();
         if wanted.len() >= READ_AHEAD_PAGES_MIN {
-            return self.load_ahead(wanted, visit);
+            return self.load_ahead(wanted, runs_ahead, visit);
         }
         let buffer_bytes = wanted.len().min(RUN_PAGES) * PAGE_BYTES;
         let (mut stored, mut pages) =
             (BlockAlignedBuffer::zeroed(buffer_bytes), BlockAlignedBuffer::zeroed(buffer_bytes));
         for run in group_into_runs(wanted) {
-            self.read_run(&run, &mut stored, &mut pages)?;
-            visit_run(&run, &pages, visit)?;
+            let decoded = self.read_run(&run, &mut stored, &mut pages)?;
+            visit_run(&run, decoded, pages.as_slice(), visit)?;
         }
         Ok(())
     }
 
     /// Like [`Self::load`], but other threads read ahead while pages are visited. They take the runs in turn, so that
     /// one decompresses while another waits for the disk.
-    fn load_ahead(&self, wanted: PageRun<'_>, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
+    fn load_ahead(
+        &self,
+        wanted: PageRun<'_>,
+        runs_ahead: usize,
+        visit: &mut LoadedPageVisitor<'_>,
+    ) -> Result<(), CheckpointError> {
         let runs: Vec<PageRun<'_>> = group_into_runs(wanted).collect();
         thread::scope(|scope| {
             let mut readers = Vec::new();
             for first in 0..READ_AHEAD_THREADS {
-                let (filled_tx, filled_rx) = bounded(READ_AHEAD_RUNS);
+                let (filled_tx, filled_rx) = bounded(runs_ahead);
                 let (empty_tx, empty_rx) = bounded(READ_AHEAD_RUNS);
                 for _ in 0..READ_AHEAD_RUNS {
                     let _sent = empty_tx.send(BlockAlignedBuffer::zeroed(RUN_PAGES * PAGE_BYTES));
                 }
-                let own_runs = runs.iter().skip(first).step_by(READ_AHEAD_THREADS);
+                let mut own_runs = runs.iter().skip(first).step_by(READ_AHEAD_THREADS);
                 let read_all = move || {
                     let mut stored = BlockAlignedBuffer::zeroed(RUN_PAGES * PAGE_BYTES);
-                    own_runs.zip(empty_rx).try_for_each(|(run, mut pages)| {
+                    let mut unused = None;
+                    own_runs.try_for_each(|run| {
+                        let mut pages = unused.take().or_else(|| empty_rx.recv().ok())?;
                         let result = self.read_run(run, &mut stored, &mut pages);
-                        filled_tx.send(result.map(|()| pages)).ok()
+                        let is_used =
+                            result.iter().flatten().any(|page| matches!(page, DecodedPage::InBuffer));
+                        unused = Some(pages);
+                        filled_tx.send(result.map(|decoded| (decoded, unused.take_if(|_| is_used)))).ok()
                     })
                 };
                 let spawned =
@@ -159,34 +205,34 @@ impl Generation {
                 readers.push((filled_rx, empty_tx));
             }
             for (run, (filled_rx, empty_tx)) in runs.iter().zip(readers.iter().cycle()) {
-                let pages = filled_rx.recv().expect("a read-ahead thread sends each of its runs")?;
-                visit_run(run, &pages, visit)?;
-                let _returned = empty_tx.send(pages);
+                let (decoded, pages) =
+                    filled_rx.recv().expect("a read-ahead thread sends each of its runs")?;
+                visit_run(run, decoded, pages.as_ref().map_or(&[], BlockAlignedBuffer::as_slice), visit)?;
+                let _returned = pages.map(|pages| empty_tx.send(pages));
             }
             Ok(())
         })
     }
 
-    /// Reads a run of contiguous pages in their stored form and unpacks them.
+    /// Reads a run of contiguous pages in their stored form and decodes them.
     fn read_run(
         &self,
         run: &PageRun<'_>,
         stored: &mut BlockAlignedBuffer,
         pages: &mut BlockAlignedBuffer,
-    ) -> Result<(), CheckpointError> {
+    ) -> Result<Vec<DecodedPage>, CheckpointError> {
         let slots: usize = run.iter().map(|(_, location)| location.slot_count()).sum();
         let offset = run.first().map_or(0, |(_, first)| first.offset());
         let stored = &mut stored.as_mut_slice()[..slots * SLOT_BYTES];
         let read_result = self.pages.read_once_at(stored, offset);
         read_result.map_err(CheckpointError::map_disk_error(PAGES_NAME, "reading"))?;
-        let mut rest = &*stored;
+        let (mut rest, mut decoded) = (&*stored, Vec::with_capacity(run.len()));
         for ((id, location), page) in run.iter().zip(pages.as_mut_slice().chunks_exact_mut(PAGE_BYTES)) {
-            if !location.verify_and_decompress(&rest[..location.bytes], page) {
-                return Err(corrupt_page_error(*id, location));
-            }
+            let page = location.verify_and_decode(&rest[..location.bytes], page);
+            decoded.push(page.ok_or_else(|| corrupt_page_error(*id, location))?);
             rest = &rest[location.slot_count() * SLOT_BYTES..];
         }
-        Ok(())
+        Ok(decoded)
     }
 }
 
@@ -207,12 +253,21 @@ fn group_into_runs(pages: PageRun<'_>) -> impl Iterator<Item = PageRun<'_>> {
 
 fn visit_run(
     run: &PageRun<'_>,
-    pages: &BlockAlignedBuffer,
-    visit: &mut PageVisitor<'_>,
+    decoded: Vec<DecodedPage>,
+    pages: &[u8],
+    visit: &mut LoadedPageVisitor<'_>,
 ) -> Result<(), CheckpointError> {
-    for ((id, _), bytes) in run.iter().zip(pages.as_slice().chunks_exact(PAGE_BYTES)) {
+    for (index, ((id, _), decoded)) in run.iter().zip(decoded).enumerate() {
+        let loaded = match decoded {
+            DecodedPage::InBuffer => LoadedPage::Plain(&pages[index * PAGE_BYTES..][..PAGE_BYTES]),
+            DecodedPage::Columns(columns) => LoadedPage::Columns(columns),
+        };
         let PageId { table, page } = *id;
-        visit(*id, bytes).map_err(|reason| CheckpointError::Rejected { table, page, reason })?;
+        visit(*id, loaded).map_err(|error| CheckpointError::Rejected {
+            table,
+            page,
+            reason: error.to_string(),
+        })?;
     }
     Ok(())
 }

@@ -12,8 +12,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The current format version, which is also the newest that this release can read.
-pub(super) const FORMAT_VERSION: u32 = 2;
+/// The newest format that this release can read. Its pages may be packed by column.
+pub(super) const FORMAT_VERSION: u32 = 3;
+
+/// The format of releases 0.2.0 and 0.3.0: pages are uncompressed or LZ4 blocks.
+const LZ4_VERSION: u32 = 2;
 
 /// The format of release 0.1.0: uncompressed pages in page-sized slots. It is written if all pages are stored
 /// that way.
@@ -74,6 +77,7 @@ pub(super) struct Manifest {
     pub(super) generation: u64,
     pub(super) header: Vec<u8>,
     pub(super) pages: BTreeMap<PageId, PageLocation>,
+    pub(super) may_have_column_pages: bool,
 }
 
 impl Manifest {
@@ -89,9 +93,10 @@ impl Manifest {
                 .then(|| location.slot / slots)
         };
         let is_legacy = self.pages.values().all(|location| legacy_slot(location).is_some());
+        let compressed_version = if self.may_have_column_pages { FORMAT_VERSION } else { LZ4_VERSION };
         let mut head = ManifestPrefix {
             magic: MAGIC,
-            version: if is_legacy { UNCOMPRESSED_VERSION } else { FORMAT_VERSION },
+            version: if is_legacy { UNCOMPRESSED_VERSION } else { compressed_version },
             checksum: 0,
             generation: self.generation,
             pages: self.pages.len() as u64,
@@ -147,7 +152,12 @@ impl Manifest {
             1
         };
         let pages = decode_items(items, slot_scale).ok_or_else(|| corrupt("its pages are out of order"))?;
-        Ok(Self { generation, header: header.to_owned(), pages })
+        Ok(Self {
+            generation,
+            header: header.to_owned(),
+            pages,
+            may_have_column_pages: head.version > LZ4_VERSION,
+        })
     }
 
     /// Reads the manifest of a generation.
@@ -211,7 +221,7 @@ mod tests {
             let location = PageLocation { slot: 9 - page, bytes, checksum: page * 7, hash: [3; 16] };
             pages.insert(PageId { table: 2, page }, location);
         }
-        Manifest { generation: 12, header: b"header".to_vec(), pages }
+        Manifest { generation: 12, header: b"header".to_vec(), pages, may_have_column_pages: false }
     }
 
     fn with_valid_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
@@ -264,7 +274,7 @@ mod tests {
         assert_eq!(
             text,
             format!(
-                "{name} has format version 4, but this release supports only up to 2: start the newer release"
+                "{name} has format version 4, but this release supports only up to 3: start the newer release"
             )
         );
     }

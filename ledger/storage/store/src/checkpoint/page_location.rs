@@ -1,13 +1,14 @@
 //! The location of a page in the files of a checkpoint.
 
 use super::{PAGE_BYTES, SLOT_BYTES};
+use fen_book::pages::ColumnPage;
 
 /// The location of a page and the data needed to verify it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PageLocation {
     /// The first of its contiguous slots of [`SLOT_BYTES`].
     pub slot: u32,
-    /// The stored size in bytes. A size below [`PAGE_BYTES`] means an LZ4 block.
+    /// The stored size in bytes. A size below [`PAGE_BYTES`] means an LZ4 block or a [`ColumnPage`].
     pub bytes: usize,
     /// The CRC-32C of the stored bytes, verified on every read.
     pub checksum: u32,
@@ -31,15 +32,27 @@ impl PageLocation {
         self.slot.checked_add(u32::try_from(self.slot_count()).ok()?)
     }
 
-    /// Verifies and decompresses a stored page. Returns false if it is corrupt.
-    pub(super) fn verify_and_decompress(&self, stored: &[u8], page: &mut [u8]) -> bool {
+    /// Verifies and decodes a stored page. Returns `None` if it is corrupt.
+    pub(super) fn verify_and_decode(&self, stored: &[u8], buffer: &mut [u8]) -> Option<DecodedPage> {
         if crc32c::crc32c(stored) != self.checksum {
-            return false;
+            return None;
         }
         if stored.len() == PAGE_BYTES {
-            page.copy_from_slice(stored);
-            return true;
+            buffer.copy_from_slice(stored);
+            return Some(DecodedPage::InBuffer);
         }
-        lz4_flex::block::decompress_into(stored, page).is_ok_and(|bytes| bytes == PAGE_BYTES)
+        if ColumnPage::is_stored_form(stored) {
+            return ColumnPage::decode(stored).map(DecodedPage::Columns);
+        }
+        let bytes = lz4_flex::block::decompress_into(stored, buffer).ok()?;
+        (bytes == PAGE_BYTES).then_some(DecodedPage::InBuffer)
     }
+}
+
+/// The result of [`PageLocation::verify_and_decode`].
+pub(super) enum DecodedPage {
+    /// The caller's buffer holds the plain page.
+    InBuffer,
+    /// The buffer was not written.
+    Columns(ColumnPage),
 }

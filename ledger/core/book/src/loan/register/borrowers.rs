@@ -6,7 +6,7 @@
 
 use super::LoanSlot;
 use crate::quantity::AccountId;
-use crate::restored_index::HashedSlots;
+use crate::restored_index::RestoredIndex;
 use crate::slots::{SlotIndex, hash_of};
 
 const END_OF_LIST: LoanSlot = LoanSlot::MAX;
@@ -25,8 +25,9 @@ pub(crate) struct BorrowerKey {
 }
 
 impl BorrowerKey {
+    /// The hash omits the product, which a restart learns only after it has read the loans.
     fn hash(self) -> u32 {
-        hash_of(self.product_id.rotate_left(61) ^ self.customer)
+        hash_of(self.customer)
     }
 }
 
@@ -66,21 +67,16 @@ impl OpenLoansByBorrower {
         previous
     }
 
-    /// Rebuilds the lists from the open loans, given in slot order with their borrowers. Also returns the
-    /// loans that are not their borrower's first.
+    /// Rebuilds the lists from an index of the open loans by the hash of their customer. Also returns the loans that
+    /// are not their borrower's first.
     pub(crate) fn restore(
-        open: impl ExactSizeIterator<Item = (LoanSlot, BorrowerKey)>,
+        RestoredIndex { index, repeated }: RestoredIndex,
         borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
     ) -> (Self, Vec<LoanSlot>) {
-        let loans = open.len();
-        let mut borrowers = Self { first: SlotIndex::with_capacity(loans), next: SlotIndex::default() };
-        let (mut additional, mut hashed) = (Vec::new(), HashedSlots::with_capacity(loans));
-        open.for_each(|(slot, borrower)| hashed.push(borrower.hash(), slot));
-        hashed.entries().for_each(|(hash, slot)| {
-            if !borrowers.add_hashed(hash, slot, &borrower_of) {
-                additional.push(slot);
-            }
-        });
+        let mut borrowers = Self { first: index, next: SlotIndex::default() };
+        let additional =
+            repeated.into_iter().filter(|(hash, slot)| !borrowers.add_hashed(*hash, *slot, &borrower_of));
+        let additional = additional.map(|(_, slot)| slot).collect();
         (borrowers, additional)
     }
 
@@ -158,14 +154,34 @@ impl OpenLoansByBorrower {
 mod tests {
     use super::*;
 
+    use crate::restored_index::{RepeatedHashes, RestoreIndexBuilder};
+
+    fn restore_loans(
+        count: u32,
+        borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
+    ) -> (OpenLoansByBorrower, Vec<LoanSlot>) {
+        let mut index = RestoreIndexBuilder::for_record_count(count.into(), RepeatedHashes::Return);
+        (0..count).for_each(|slot| index.add(borrower_of(slot).customer, slot));
+        OpenLoansByBorrower::restore(index.finish(), borrower_of)
+    }
+
+    #[test]
+    fn a_customer_has_one_list_for_each_product() {
+        let borrower_of = |slot: LoanSlot| BorrowerKey { product_id: u128::from(slot % 2), customer: 5 };
+        let (mut borrowers, additional) = restore_loans(5, borrower_of);
+        assert_eq!(additional, [2, 3, 4]);
+        assert!(borrowers.open_loan_slots(borrower_of(1), borrower_of).eq([1, 3]));
+        assert!(!borrowers.remove(1, borrower_of) && borrowers.remove(3, borrower_of));
+        assert!(borrowers.open_loan_slots(borrower_of(0), borrower_of).eq([0, 4, 2]));
+    }
+
     #[test]
     fn lists_track_added_and_removed_loans() {
         let borrower_of = |slot: LoanSlot| BorrowerKey { product_id: 7, customer: u128::from(slot % 3) };
         let mut borrowers = OpenLoansByBorrower::default();
         let firsts: Vec<bool> = (0..9).map(|slot| borrowers.add(slot, borrower_of)).collect();
         assert_eq!(firsts, [true, true, true, false, false, false, false, false, false]);
-        let (restored, mut additional) =
-            OpenLoansByBorrower::restore((0..9).map(|slot| (slot, borrower_of(slot))), borrower_of);
+        let (restored, mut additional) = restore_loans(9, borrower_of);
         additional.sort_unstable();
         assert_eq!(additional, [3, 4, 5, 6, 7, 8]);
         let loans = |borrowers: &OpenLoansByBorrower, customer| {

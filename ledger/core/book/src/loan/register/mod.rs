@@ -101,7 +101,7 @@ pub(crate) fn to_usize(slot: LoanSlot) -> usize {
 /// Returns the borrower of a loan.
 fn borrower_of(record: &LoanRecord, agreements: &InternedLoanAgreements, accounts: &Accounts) -> BorrowerKey {
     let product_id = agreements.get(record.agreement).product_id;
-    BorrowerKey { product_id, customer: customer_id_of(accounts.get(record.account).id) }
+    BorrowerKey { product_id, customer: customer_id_of(accounts.id_of(record.account)) }
 }
 
 impl LoanRegister {
@@ -232,7 +232,7 @@ impl LoanRegister {
         let event_record = *self.events.record(event);
         let slot = event_record.loan;
         let record = self.record(slot);
-        let account_id = accounts.get(record.account).id;
+        let account_id = accounts.id_of(record.account);
         let action = match event_record.storage_form() {
             record::FORM_FIRST_DRAW => {
                 let agreement = self.agreements.get(record.agreement);
@@ -326,7 +326,7 @@ impl LoanRegister {
     ) {
         let record = *self.record(slot);
         let agreement = self.agreements.get(record.agreement);
-        let account_id = accounts.get(record.account).id;
+        let account_id = accounts.id_of(record.account);
         let mut event_record = EventRecord::with_previous(record.last_event_slot());
         (event_record.id, event_record.timestamp) = (order.id, timestamp);
         (event_record.loan, event_record.on) = (slot, order.effective_on.get());

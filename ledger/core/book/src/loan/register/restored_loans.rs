@@ -4,20 +4,10 @@
 use super::borrowers::{BorrowerKey, OpenLoansByBorrower, customer_id_of};
 use super::record::{EventSlot, LoanRecord};
 use super::{InternedLoanAgreements, LoanSlot, to_usize};
-use crate::accounts::Accounts;
-use crate::quantity::AccountSlot;
+use crate::quantity::AccountId;
+use crate::restored_index::{RepeatedHashes, RestoreIndexBuilder};
+use crate::slots::hash_of;
 use std::collections::BTreeMap;
-
-/// The number of loans by which the accounts are prefetched.
-const PREFETCH_DISTANCE: usize = 16;
-
-/// A loan with outstanding principal.
-#[derive(Clone, Copy)]
-struct OpenLoan {
-    slot: LoanSlot,
-    account: AccountSlot,
-    agreement: u32,
-}
 
 /// The loans of one agreement.
 #[derive(Clone, Copy, Default)]
@@ -29,12 +19,15 @@ struct AgreementLoanSummary {
 /// A summary of the loan records restored so far.
 #[derive(Default)]
 pub(super) struct RestoredLoans {
-    open: Vec<OpenLoan>,
+    /// The hash of each account's customer, by slot.
+    customer_hashes: Vec<u32>,
+    /// The loans with outstanding principal, by customer.
+    borrowers: RestoreIndexBuilder,
     expanded: Vec<LoanSlot>,
     /// By agreement number.
     agreements: Vec<AgreementLoanSummary>,
     has_invalid_agreement: bool,
-    highest_account: Option<u32>,
+    has_invalid_account: bool,
     highest_event: Option<EventSlot>,
 }
 
@@ -49,11 +42,27 @@ pub(super) struct DerivedLoanState {
 }
 
 impl RestoredLoans {
+    /// Creates a summary of `count` loans.
+    pub(super) fn for_loan_count(count: u64) -> Self {
+        Self {
+            borrowers: RestoreIndexBuilder::for_record_count(count, RepeatedHashes::Return),
+            ..Self::default()
+        }
+    }
+
+    /// Adds the next accounts. All accounts must be added before the first loan.
+    pub(super) fn add_accounts(&mut self, ids: impl Iterator<Item = AccountId>) {
+        self.customer_hashes.extend(ids.map(|id| hash_of(customer_id_of(id))));
+    }
+
     /// Adds the next loan that is in memory. The checkpoint has at most `agreements_max` agreements.
     #[inline]
     pub(super) fn add(&mut self, slot: LoanSlot, record: &LoanRecord, agreements_max: u64) {
         let LoanRecord { account, agreement, .. } = *record;
-        self.highest_account = self.highest_account.max(Some(account.get()));
+        let customer_hash = self.customer_hashes.get(to_usize(account.get())).copied();
+        let is_open = record.principal_towards_limits().is_positive();
+        self.has_invalid_account |= customer_hash.is_none();
+        self.borrowers.add_record(customer_hash.filter(|_| is_open), slot);
         self.highest_event = self.highest_event.max(record.last_event_slot());
         if u64::from(agreement) >= agreements_max {
             self.has_invalid_agreement = true;
@@ -63,10 +72,7 @@ impl RestoredLoans {
             self.agreements.resize(to_usize(agreement).saturating_add(1), AgreementLoanSummary::default());
         }
         let usage = &mut self.agreements[to_usize(agreement)];
-        if record.principal_towards_limits().is_positive() {
-            usage.open_loans = usage.open_loans.saturating_add(1);
-            self.open.push(OpenLoan { slot, account, agreement });
-        }
+        usage.open_loans = usage.open_loans.saturating_add(u32::from(is_open));
         if record.is_compact() {
             usage.has_compact_loan = true;
         } else {
@@ -79,12 +85,12 @@ impl RestoredLoans {
     pub(super) fn derive_state(
         self,
         agreements: &InternedLoanAgreements,
-        (accounts, event_count): (&Accounts, EventSlot),
+        event_count: EventSlot,
         borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
     ) -> Option<(OpenLoansByBorrower, DerivedLoanState)> {
         let is_valid = !self.has_invalid_agreement
             && self.agreements.len() <= agreements.len()
-            && self.highest_account.is_none_or(|account| to_usize(account) < accounts.len())
+            && !self.has_invalid_account
             && self.highest_event.is_none_or(|event| event < event_count);
         if !is_valid {
             return None;
@@ -100,15 +106,7 @@ impl RestoredLoans {
                 *count = count.checked_add(usage.open_loans)?;
             }
         }
-        let with_borrower = |(index, loan): (usize, &OpenLoan)| {
-            if let Some(later) = self.open.get(index.saturating_add(PREFETCH_DISTANCE)) {
-                accounts.prefetch_id(later.account);
-            }
-            let customer = customer_id_of(accounts.get(loan.account).id);
-            (loan.slot, BorrowerKey { product_id: agreements.get(loan.agreement).product_id, customer })
-        };
-        let open_loans = self.open.iter().enumerate().map(with_borrower);
-        let (borrowers, additional) = OpenLoansByBorrower::restore(open_loans, borrower_of);
+        let (borrowers, additional) = OpenLoansByBorrower::restore(self.borrowers.finish(), borrower_of);
         Some((borrowers, DerivedLoanState { open, additional, expanded: self.expanded }))
     }
 }

@@ -19,8 +19,8 @@ use crate::bank_ids::HighestIds;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::RestoreError;
 use crate::loan::record::Loan;
-use crate::pages::AnyTieredTable;
-use crate::quantity::Timestamp;
+use crate::pages::{AnyTieredTable, LoadedPage};
+use crate::quantity::{AccountId, Timestamp};
 use crate::restored_index::RestoreIndexBuilder;
 use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
@@ -62,7 +62,13 @@ impl LoanTables {
             RestoreIndexBuilder::for_id_count(counts.loans),
             RestoreIndexBuilder::for_id_count(counts.events),
         );
-        Self { counts, ids, event_ids, ..Self::default() }
+        Self {
+            counts,
+            ids,
+            event_ids,
+            summary: RestoredLoans::for_loan_count(counts.loans),
+            ..Self::default()
+        }
     }
 
     pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn AnyTieredTable); 4] {
@@ -77,30 +83,43 @@ impl LoanTables {
     /// Sizes the id indexes for the loans and events that are not in the stored indexes alone.
     pub(crate) fn presize_id_indexes(&mut self) {
         let count = |len: usize| u64::try_from(len).unwrap_or(u64::MAX);
-        self.ids = RestoreIndexBuilder::for_id_count(
-            self.counts.loans.saturating_sub(count(self.records.count_left_on_disk_by_restore())),
-        );
+        let loans = self.counts.loans.saturating_sub(count(self.records.count_left_on_disk_by_restore()));
+        (self.ids, self.summary) =
+            (RestoreIndexBuilder::for_id_count(loans), RestoredLoans::for_loan_count(loans));
         self.event_ids =
             RestoreIndexBuilder::for_id_count(self.counts.events.saturating_sub(count(self.events.indexed)));
     }
 
-    pub(crate) fn restore_records(&mut self, bytes: &[u8]) {
-        self.records.restore_page(bytes);
-        let records = self.records.last_restored_page().map(|(slot, record)| (to_slot(slot), record));
-        records.filter(|(slot, _)| u64::from(*slot) < self.counts.loans).for_each(|(slot, record)| {
+    /// Notes the owners of the next accounts, which precede the loans in a checkpoint.
+    pub(crate) fn add_accounts(&mut self, ids: impl Iterator<Item = AccountId>) {
+        if self.counts.loans > 0 {
+            self.summary.add_accounts(ids);
+        }
+    }
+
+    pub(crate) fn restore_records(&mut self, page: LoadedPage<'_>) {
+        self.records.restore_loaded_page(page);
+        self.records.visit_last_restored_page(|index, record| {
+            let slot = to_slot(index);
+            if u64::from(slot) >= self.counts.loans {
+                return;
+            }
             self.ids.add(record.id, slot);
-            self.summary.add(slot, &record, self.counts.terms_lines);
+            self.summary.add(slot, record, self.counts.terms_lines);
             if let Some(day) = record.wakes_on() {
                 self.calendar.schedule(day, slot);
             }
         });
     }
 
-    pub(crate) fn restore_events(&mut self, bytes: &[u8]) {
-        self.events.restore_page(bytes);
+    pub(crate) fn restore_events(&mut self, page: LoadedPage<'_>) {
+        self.events.restore_loaded_page(page);
         let first_recent = to_event_slot(self.events.indexed);
-        let events = self.events.last_restored_page().map(|(slot, event)| (to_event_slot(slot), event));
-        events.filter(|(slot, _)| *slot < self.counts.events).for_each(|(slot, event)| {
+        self.events.visit_last_restored_page(|index, event| {
+            let slot = to_event_slot(index);
+            if slot >= self.counts.events {
+                return;
+            }
             self.has_invalid_event |=
                 u64::from(event.loan) >= self.counts.loans || event.previous_slot() >= Some(slot);
             if slot >= first_recent {
@@ -217,13 +236,13 @@ impl LoanRegister {
         // The threads that build the id indexes are still running.
         let borrower = |slot| borrower_of(&records.get(to_usize(slot)), &agreements, accounts);
         let (borrowers, derived) =
-            summary.derive_state(&agreements, (accounts, to_event_slot(events.len())), borrower)?;
+            summary.derive_state(&agreements, to_event_slot(events.len()), borrower)?;
         let register = Self {
             borrowers,
-            index: ids.finish(),
+            index: ids.finish().index,
             records,
             facts,
-            events: LoanEventStore::restore(events, event_ids.finish(), highest_event, orders),
+            events: LoanEventStore::restore(events, event_ids.finish().index, highest_event, orders),
             agreements,
             calendar,
             ..Self::default()
