@@ -20,7 +20,7 @@ use crate::gateway::{Gateway, admission, metrics_page, rest};
 use crate::node::{NodeContext, readiness};
 use crate::traces;
 use axum::Router;
-use axum::extract::{MatchedPath, Request};
+use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Redirect, Response};
@@ -99,9 +99,7 @@ impl GatewayListener {
             .merge(rest::build_rest_router(gateway.clone()))
             .merge(monitoring.clone().into_router());
         let services = services.fallback(rest::handle_unknown_path);
-        let services = services
-            .layer(middleware::from_fn_with_state(gateway.clone(), admission::authorise_and_forward_call));
-        let services = services.layer(middleware::map_response(add_default_code));
+        let services = services.layer(middleware::from_fn_with_state(gateway.clone(), admit_call));
         let console_routes =
             ConsoleRoutes { context: gateway.context(), services: services.clone(), names: names.clone() };
         let is_secure = tls_acceptor.is_some();
@@ -110,11 +108,8 @@ impl GatewayListener {
             services.clone(),
             ListenerKind::Clients { is_secure },
         ));
-        let services = services.layer(axum::Extension(host));
         let router = services.merge(console_routes.router_for_listener(ListenerKind::Clients { is_secure }));
-        let origin_check =
-            middleware::from_fn_with_state(names.clone(), cross_site::reject_cross_site_requests);
-        let router = router.layer(origin_check).layer(middleware::from_fn(record_call_metrics));
+        let router = router.layer(middleware::from_fn_with_state((names.clone(), host), serve_client_call));
         let (limiter, timeouts) = (ClientLimiter::new(&config.clients), ClientTimeouts::default());
         let acceptor = ClientListener {
             listener,
@@ -221,8 +216,33 @@ fn add_grpc_reflection(grpc: Routes) -> Routes {
         .add_service(builder().build_v1alpha().expect(expect_message))
 }
 
-/// Counts each call by name and outcome. Names come from the served routes, so their cardinality is bounded.
+/// The outer middleware of the client listener: metrics, then cross-site protection. It also gives the call the console's
+/// host, through which workflows run. Each layer of middleware clones and boxes all inner ones for every request, so
+/// these steps share one.
+async fn serve_client_call(
+    State((names, host)): State<(Arc<HostNames>, Arc<dyn fen_console::Host>)>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    request.extensions_mut().insert(host);
+    with_call_metrics(request, |request| cross_site::reject_cross_site_requests(State(names), request, next))
+        .await
+}
+
+/// The inner middleware, which the console's internal calls pass too.
+async fn admit_call(gateway: State<Gateway>, request: Request, next: Next) -> Response {
+    add_default_code(admission::authorise_and_forward_call(gateway, request, next).await)
+}
+
 async fn record_call_metrics(request: Request, next: Next) -> Response {
+    with_call_metrics(request, |request| next.run(request)).await
+}
+
+/// Counts each call by name and outcome. Names come from the served routes, so their cardinality is bounded.
+async fn with_call_metrics<F: Future<Output = Response>>(
+    request: Request,
+    serve: impl FnOnce(Request) -> F,
+) -> Response {
     let started = Instant::now();
     let path = request.uri().path();
     let grpc_method =
@@ -230,7 +250,7 @@ async fn record_call_metrics(request: Request, next: Next) -> Response {
     let rest_route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
     let call = grpc_method.or(rest_route).unwrap_or("other").to_owned();
     let span = traces::client_call_span(&call, request.headers());
-    let response = next.run(request).instrument(span.clone()).await;
+    let response = serve(request).instrument(span.clone()).await;
     let outcome = call_outcome_label(&response);
     traces::record_outcome(&span, outcome);
     metrics_page::record_completed_call(
@@ -242,7 +262,7 @@ async fn record_call_metrics(request: Request, next: Next) -> Response {
 }
 
 /// Adds the code that its status implies to a gRPC error that has none.
-async fn add_default_code(mut response: Response) -> Response {
+fn add_default_code(mut response: Response) -> Response {
     let status =
         response.headers().get("grpc-status").map(|status| tonic::Code::from_bytes(status.as_bytes()));
     if let Some(status) = status.filter(|status| *status != tonic::Code::Ok)

@@ -123,8 +123,7 @@ pub(crate) fn build_rest_router(gateway: Gateway) -> Router {
         )
         .route("/v1/trial-balance", json_get_route(&[], reports::serve_trial_balance))
         .route("/v1/openapi.json", get(openapi::serve_openapi_document))
-        .layer(from_fn(apply_number_encoding))
-        .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
+        .layer(from_fn(apply_body_limit_and_number_encoding))
         .method_not_allowed_fallback(async || {
             error_response_for_status(
                 StatusCode::METHOD_NOT_ALLOWED,
@@ -203,8 +202,10 @@ fn bank_routes() -> Router<Gateway> {
         )
 }
 
-/// Middleware that converts numbers in the response to the form requested by [`NUMBER_ENCODING_HEADER`].
-async fn apply_number_encoding(request: Request, next: Next) -> Response {
+/// Middleware that limits the request's size, and converts numbers in the response to the form requested by
+/// [`NUMBER_ENCODING_HEADER`].
+async fn apply_body_limit_and_number_encoding(mut request: Request, next: Next) -> Response {
+    DefaultBodyLimit::max(BODY_BYTES_MAX).apply(&mut request);
     match request.headers().get(NUMBER_ENCODING_HEADER).map(HeaderValue::as_bytes) {
         None => return next.run(request).await,
         Some(b"text") => {}
