@@ -253,6 +253,12 @@ impl ShardRouter {
     ) -> Result<RoutedResponse, ServeError> {
         let mut disk_full_nodes = BTreeSet::new();
         let mut attempt = 0_usize;
+        if hint.is_none() && matches!(request, PeerRequest::Submit(_)) && self.check_writable(request).is_ok()
+        {
+            // This replaces the first attempt, in which a follower would queue and pack the command only to redirect it.
+            hint = self.remote_leader_of_local_replica(group);
+            attempt = usize::from(hint.is_some());
+        }
         let failover_deadline = Instant::now() + DISK_FULL_FAILOVER_TIMEOUT;
         loop {
             let target = hint.take().unwrap_or_else(|| self.next_replica(group, &mut attempt));
@@ -357,6 +363,12 @@ impl ShardRouter {
         directory.shard_entry(group).is_some_and(|shard| {
             shard.holders.iter().filter(has_disk_space).count() * 2 > shard.holders.len()
         })
+    }
+
+    /// Returns the leader that this node's replica follows. A replica with a full disk does not learn of new leaders.
+    fn remote_leader_of_local_replica(&self, group: GroupId) -> Option<NodeId> {
+        let proposer = self.proposer(group).filter(|proposer| !proposer.is_disk_full())?;
+        proposer.group().status().leader.filter(|leader| *leader != self.node)
     }
 
     /// Picks the next replica to try: this node first, if it holds the shard and can write, then the others
