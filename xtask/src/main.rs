@@ -7,6 +7,7 @@
 mod artifacts;
 mod changed;
 mod clients;
+mod pgo;
 mod tests;
 
 use std::ffi::OsStr;
@@ -28,6 +29,7 @@ usage: cargo xtask test      runs all tests; --no-run only builds them
        cargo xtask proto     regenerates the Rust code of the client protocol from fen.proto
        cargo xtask dist [--program FILE] [--try]
                              builds a tarball, a .deb and a container image in target/packages; --try installs and tests each
+       cargo xtask pgo       builds target/pgo/fen with profile-guided optimisation (needs llvm-profdata and wrk)
        cargo xtask keep VERSION
                              records the interfaces, data and responses of this release in compat/VERSION
        cargo xtask mutants [--seed N] [--all] [CRATE]
@@ -522,6 +524,7 @@ fn main() -> ExitCode {
         "bless" => run_steps(UPDATE_GOLDEN_FILES_STEPS),
         "proto" => run_cargo(&["run", "--quiet", "--locked", "--package", "fen-api-generate"]),
         "dist" => package_binary(rest),
+        "pgo" => pgo::build_optimised_program(),
         "keep" => record_release(rest),
         "mutants" => run_mutation_tests(rest),
         "money-mutations" | "planted" => inject_bugs(rest),
