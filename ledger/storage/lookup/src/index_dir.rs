@@ -6,6 +6,7 @@
 //! directory `index-N`. A broken one is not deleted until its successor is opened, because sled may still
 //! hold its files.
 
+use crate::merge::merge_runs;
 use crate::run::{
     HashedEntry, IndexRun, LIST_KEY, bucket_bits_for, hash_key, list_value, read_list, runs_to_merge,
     sorted_by_hash,
@@ -322,23 +323,9 @@ impl Lookup {
         let old: Vec<IndexRun> = indexed.runs[range.clone()].to_vec();
         let (Some(first), Some(last)) = (old.first(), old.last()) else { return Ok(false) };
         let Some(name) = source_fingerprint(source, first.first..last.last + 1)? else { return Ok(false) };
-        let base = first.global_position(0);
-        let mut entries: Vec<HashedEntry> = Vec::new();
-        for run in &old {
-            let run_offset = u32::try_from(run.global_position(0) - base).unwrap_or(u32::MAX);
-            let path = indexed.path(run);
-            run_file::for_each_entry(&path, run, |(hash, offset)| entries.push((hash, run_offset + offset)))
-                .map_err(|error| file_error(&path, &error))?;
-        }
-        // A stable sort merges the sorted runs, and keeps the positions of equal hashes in ascending order.
-        entries.sort_by_key(|(hash, _)| *hash);
-        let run = IndexRun {
-            first: first.first,
-            last: last.last,
-            bits: bucket_bits_for(entries.len()),
-            source: name,
-        };
-        indexed.write(&run, &entries)?;
+        let run = IndexRun { first: first.first, last: last.last, bits: None, source: name };
+        let run = merge_runs(&old, run, |run| indexed.path(run))
+            .map_err(|(path, error)| file_error(&path, &error))?;
         let mut runs = Vec::clone(&indexed.runs);
         runs.splice(range, [run]);
         self.replace_runs(kind, db, indexed, runs, &old)?;

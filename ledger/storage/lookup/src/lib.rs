@@ -27,6 +27,8 @@ pub mod cold;
 #[cfg(feature = "sled")]
 mod index_dir;
 #[cfg(feature = "sled")]
+mod merge;
+#[cfg(feature = "sled")]
 mod run;
 #[cfg(feature = "sled")]
 mod run_file;

@@ -1,4 +1,4 @@
-//! The file of a run. It is written once, sequentially, and a query reads one bucket with two reads.
+//! The file of a run. It is written once, and a query reads one bucket with two reads.
 //!
 //! ```text
 //! table     for each bucket and for the end: the number of entries before it   4 bytes each
@@ -11,13 +11,15 @@
 
 use crate::run::{HashedEntry, IndexRun};
 use fen_store::background::{WRITE_CHUNK_BYTES, write_with_pauses};
+use std::collections::VecDeque;
 use std::fs::File;
-use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
+use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
 
 const ENTRY_BYTES: usize = 7;
 /// The size of a checksum, and of a number in the table.
 const WORD_BYTES: usize = 4;
+const READ_BUFFER_BYTES: usize = 64 << 10;
 
 fn checksum(run: &IndexRun, bucket: u32, entries: &[u8]) -> [u8; WORD_BYTES] {
     let identity = crc32c::crc32c_append(bucket, &run.source);
@@ -28,40 +30,71 @@ fn table_bytes(run: &IndexRun) -> usize {
     (run.bucket_count() as usize + 1) * WORD_BYTES
 }
 
-/// Encodes a run. `entries` must be sorted.
-fn encode(run: &IndexRun, entries: &[HashedEntry]) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(2 * table_bytes(run) + entries.len() * ENTRY_BYTES);
-    bytes.resize(table_bytes(run), 0);
-    let mut rest = entries;
-    for bucket in 0..run.bucket_count() {
-        let start = bytes.len();
-        bytes.extend_from_slice(&[0; WORD_BYTES]);
-        let count = rest.iter().take_while(|(hash, _)| run.bucket_of(*hash) == Some(bucket)).count();
-        let (own, later) = rest.split_at(count);
-        for (hash, offset) in own {
-            let entry = u64::from(*offset) << 32 | u64::from(*hash);
-            bytes.extend_from_slice(&entry.to_le_bytes()[..ENTRY_BYTES]);
-        }
-        let crc = checksum(run, bucket, &bytes[start + WORD_BYTES..]);
-        bytes[start..start + WORD_BYTES].copy_from_slice(&crc);
-        rest = later;
-        let end = u32::try_from(entries.len() - rest.len()).unwrap_or(u32::MAX);
-        bytes[(bucket as usize + 1) * WORD_BYTES..][..WORD_BYTES].copy_from_slice(&end.to_le_bytes());
-    }
-    assert!(rest.is_empty(), "the entries of a run are sorted by hash");
-    bytes
+/// Writes a run's file bucket by bucket, in durable chunks so that the log's writes do not wait behind all of it.
+pub(crate) struct RunWriter<'a> {
+    path: &'a Path,
+    run: &'a IndexRun,
+    file: File,
+    /// The bytes that are not written yet. The table is zero until the end.
+    pending: Vec<u8>,
+    /// The number of entries before each bucket so far, and before the next.
+    table: Vec<u32>,
 }
 
-/// Writes a run's file durably, in chunks so that the log's writes do not wait behind all of it.
-pub(crate) fn write(path: &Path, run: &IndexRun, entries: &[HashedEntry]) -> io::Result<()> {
+impl<'a> RunWriter<'a> {
+    /// Creates the file of a run that has entries.
+    pub(crate) fn create(path: &'a Path, run: &'a IndexRun) -> io::Result<Self> {
+        Ok(Self { path, run, file: File::create(path)?, pending: vec![0; table_bytes(run)], table: vec![0] })
+    }
+
+    /// Appends the next bucket.
+    pub(crate) fn push_bucket(&mut self, entries: &[HashedEntry]) -> io::Result<()> {
+        let (bucket, start) = (self.table.len() - 1, self.pending.len());
+        self.pending.extend_from_slice(&[0; WORD_BYTES]);
+        for (hash, offset) in entries {
+            let entry = u64::from(*offset) << 32 | u64::from(*hash);
+            self.pending.extend_from_slice(&entry.to_le_bytes()[..ENTRY_BYTES]);
+        }
+        let to_u32 = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+        let crc = checksum(self.run, to_u32(bucket), &self.pending[start + WORD_BYTES..]);
+        self.pending[start..start + WORD_BYTES].copy_from_slice(&crc);
+        self.table.push(self.table[bucket] + to_u32(entries.len()));
+        if self.pending.len() >= WRITE_CHUNK_BYTES {
+            for chunk in self.pending.chunks(2 * WRITE_CHUNK_BYTES) {
+                write_with_pauses(|| self.file.write_all(chunk).and_then(|()| self.file.sync_data()))?;
+            }
+            self.pending.clear();
+        }
+        Ok(())
+    }
+
+    /// Writes the table and makes the file durable.
+    pub(crate) fn finish(mut self) -> io::Result<()> {
+        assert!(self.table.len() * WORD_BYTES == table_bytes(self.run), "every bucket is written");
+        let table: Vec<u8> = self.table.iter().flat_map(|count| count.to_le_bytes()).collect();
+        write_with_pauses(|| {
+            self.file.write_all(&self.pending)?;
+            self.file.rewind()?;
+            self.file.write_all(&table)?;
+            self.file.sync_data()
+        })?;
+        self.path.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
+    }
+}
+
+/// Writes a run's file durably. `entries` must be sorted.
+pub(crate) fn write(path: &Path, run: &IndexRun, mut entries: &[HashedEntry]) -> io::Result<()> {
     if entries.is_empty() {
         return Ok(());
     }
-    let mut file = File::create(path)?;
-    for chunk in encode(run, entries).chunks(WRITE_CHUNK_BYTES) {
-        write_with_pauses(|| file.write_all(chunk).and_then(|()| file.sync_data()))?;
+    let mut writer = RunWriter::create(path, run)?;
+    for bucket in 0..run.bucket_count() {
+        let count = entries.iter().take_while(|(hash, _)| run.bucket_of(*hash) == Some(bucket)).count();
+        writer.push_bucket(&entries[..count])?;
+        entries = &entries[count..];
     }
-    path.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
+    assert!(entries.is_empty(), "the entries of a run are sorted by hash");
+    writer.finish()
 }
 
 fn corrupt_file_error() -> io::Error {
@@ -114,21 +147,60 @@ pub(crate) fn read_bucket(
     decode(run, bucket, &read_range(&mut file, offset, length)?, &mut visit)
 }
 
-/// Calls `visit` for each entry of a run, in order.
-pub(crate) fn for_each_entry(
-    path: &Path,
-    run: &IndexRun,
-    mut visit: impl FnMut(HashedEntry),
-) -> io::Result<()> {
-    if run.bucket_count() == 0 {
-        return Ok(());
+/// Reads a run's entries in order, one bucket at a time.
+pub(crate) struct RunReader<'a> {
+    run: &'a IndexRun,
+    file: BufReader<File>,
+    table: Vec<u8>,
+    entry_count: usize,
+    next_bucket: u32,
+    bucket_bytes: Vec<u8>,
+    /// The entries that have been read but not visited.
+    entries: VecDeque<HashedEntry>,
+}
+
+impl<'a> RunReader<'a> {
+    /// Opens the file of a run that has entries, and checks that its table agrees with its length.
+    pub(crate) fn open(path: &Path, run: &'a IndexRun) -> io::Result<Self> {
+        let mut file = File::open(path)?;
+        let table = read_range(&mut file, 0, table_bytes(run) as u64)?;
+        let counts =
+            table.as_chunks::<WORD_BYTES>().0.iter().map(|count| u32::from_le_bytes(*count) as usize);
+        let entry_count = counts.clone().next_back().unwrap_or(0);
+        let length = 2 * table_bytes(run) - WORD_BYTES + entry_count * ENTRY_BYTES;
+        if entry_count == 0 || !counts.is_sorted() || file.metadata()?.len() != length as u64 {
+            return Err(corrupt_file_error());
+        }
+        let (file, bucket_bytes, entries) =
+            (BufReader::with_capacity(READ_BUFFER_BYTES, file), Vec::new(), VecDeque::new());
+        Ok(Self { run, file, table, entry_count, next_bucket: 0, bucket_bytes, entries })
     }
-    let bytes = std::fs::read(path)?;
-    for bucket in 0..run.bucket_count() {
-        let table = bytes.get(bucket as usize * WORD_BYTES..).ok_or_else(corrupt_file_error)?;
-        let (offset, length) = locate_bucket(run, bucket, table)?;
-        let [start, end] = [offset, offset + length].map(|at| usize::try_from(at).unwrap_or(usize::MAX));
-        decode(run, bucket, bytes.get(start..end).ok_or_else(corrupt_file_error)?, &mut visit)?;
+
+    pub(crate) fn entry_count(&self) -> usize {
+        self.entry_count
     }
-    Ok(())
+
+    /// Visits the next entries for as long as `is_wanted` accepts their hashes.
+    pub(crate) fn visit_while(
+        &mut self,
+        is_wanted: impl Fn(u32) -> bool,
+        mut visit: impl FnMut(HashedEntry),
+    ) -> io::Result<()> {
+        loop {
+            while let Some(entry) = self.entries.pop_front_if(|(hash, _)| is_wanted(*hash)) {
+                visit(entry);
+            }
+            if !self.entries.is_empty() || self.next_bucket == self.run.bucket_count() {
+                return Ok(());
+            }
+            let table = &self.table[self.next_bucket as usize * WORD_BYTES..];
+            let (_, length) = locate_bucket(self.run, self.next_bucket, table)?;
+            self.bucket_bytes.resize(usize::try_from(length).map_err(|_| corrupt_file_error())?, 0);
+            self.file.read_exact(&mut self.bucket_bytes)?;
+            decode(self.run, self.next_bucket, &self.bucket_bytes, &mut |entry| {
+                self.entries.push_back(entry);
+            })?;
+            self.next_bucket += 1;
+        }
+    }
 }

@@ -1,0 +1,52 @@
+//! Merges adjacent runs into one. It holds one bucket of each run at a time, so its memory does not grow with the runs,
+//! except for a key that has a large share of their entries.
+
+use crate::run::{HashedEntry, IndexRun, bucket_bits_for};
+use crate::run_file::{RunReader, RunWriter};
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// A run's file and the error that it caused.
+pub(crate) type MergeError = (PathBuf, io::Error);
+
+fn in_file(path: &Path) -> impl Fn(io::Error) -> MergeError {
+    |error| (path.to_owned(), error)
+}
+
+/// Writes the entries of `old` as the run `merged`, and returns that with its number of buckets.
+pub(crate) fn merge_runs(
+    old: &[IndexRun],
+    merged: IndexRun,
+    path_of: impl Fn(&IndexRun) -> PathBuf,
+) -> Result<IndexRun, MergeError> {
+    let mut sources = Vec::new();
+    for run in old.iter().filter(|run| run.bucket_count() > 0) {
+        let path = path_of(run);
+        let reader = RunReader::open(&path, run).map_err(in_file(&path))?;
+        let first_offset =
+            u32::try_from(run.global_position(0) - merged.global_position(0)).unwrap_or(u32::MAX);
+        sources.push((reader, first_offset, path));
+    }
+    let count = sources.iter().map(|(reader, ..)| reader.entry_count()).sum();
+    let merged = IndexRun { bits: bucket_bits_for(count), ..merged };
+    if sources.is_empty() {
+        return Ok(merged);
+    }
+    let path = path_of(&merged);
+    let mut writer = RunWriter::create(&path, &merged).map_err(in_file(&path))?;
+    let mut entries: Vec<HashedEntry> = Vec::new();
+    for bucket in 0..merged.bucket_count() {
+        entries.clear();
+        for (reader, first_offset, path) in &mut sources {
+            let is_in_bucket = |hash| merged.bucket_of(hash) == Some(bucket);
+            let read = reader
+                .visit_while(is_in_bucket, |(hash, offset)| entries.push((hash, *first_offset + offset)));
+            read.map_err(in_file(path))?;
+        }
+        // A stable sort keeps the positions of equal hashes in ascending order.
+        entries.sort_by_key(|(hash, _)| *hash);
+        writer.push_bucket(&entries).map_err(in_file(&path))?;
+    }
+    writer.finish().map_err(in_file(&path))?;
+    Ok(merged)
+}
