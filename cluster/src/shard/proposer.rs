@@ -167,11 +167,14 @@ impl Proposer {
         proposer
     }
 
-    /// Returns the current path of this shard's history archive, and its path under another directory.
+    /// Returns the current path of this shard's history archive, and its path under another directory or URL. The
+    /// replicas share a path in a bucket.
     pub(crate) fn archive_paths(&self, dir: &Path) -> Option<(PathBuf, PathBuf)> {
         let group = self.group.id().0;
         let current = self.data_dir.as_ref()?.join(shard_dir(group)).join("journal").join("archive");
-        Some((current, dir.join(format!("node-{}", self.node.0)).join(format!("shard-{group}"))))
+        let base =
+            if fen_objects::is_url(dir) { dir.to_owned() } else { dir.join(format!("node-{}", self.node.0)) };
+        Some((current, base.join(format!("shard-{group}"))))
     }
 
     /// Makes the proposer reject commands that are known to fail on this shard's replicas.

@@ -225,6 +225,8 @@ def run_drill(drill: Drill) -> None:
     moved = drill.succeed("archive", "--before", "2200-01-01", "--to", HISTORY, node=PRIMARY)
     require(moved["members"][0]["moved"] == 1, f"no segment was moved: {moved}")
     require(not list(drill.directory.glob("data-1/shards/1/journal/**/*.seg")), "the moved segment is still on the node")
+    history = [name for name in drill.objects("bank/history") if name.endswith(".seg")]
+    require(len(history) == 1 and "/history/shard-1/" in history[0], f"the path is not shared by the replicas: {history}")
     drill.configure(STANDBY)
     site = f'site = "north"\nbackup = "{BACKUPS}"\narchive = "{ARCHIVE}"\nnodes = ["2.toml"]\n'
     (drill.directory / "north.toml").write_text(site)

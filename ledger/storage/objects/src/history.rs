@@ -4,7 +4,12 @@
 //! blocks, each bound to the segment's name, its number and the segment's length, so that a query downloads only the
 //! blocks that it reads.
 //!
-//! **Invariants.** An upload is read back before it is reported complete, because the caller then deletes the original.
+//! A shard's replicas share the URL. Their segments are identical and named by their hash, so each is stored once. An empty
+//! local file marks every segment that a replica has moved, and the replica sees no others. One that lags or has diverged
+//! therefore cannot affect the rest.
+//!
+//! **Invariants.** An object is read back and compared before the move is reported complete, because the caller then deletes
+//! the original. No object is ever deleted.
 //! An unreachable bucket looks like an unmounted disk: its segments are missing, and everything else works.
 
 use crate::bucket::Bucket;
@@ -22,6 +27,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 const ARCHIVE_DIRECTORY: &str = "journal/archive";
 const URL_EXTENSION: &str = "url";
+/// Appended to the name of a file that is in the bucket, for its local marker.
+const MARKER_SUFFIX: &str = ".remote";
 const BLOCK_BYTES: u64 = 64 << 10;
 const SEALED_BLOCK_BYTES: u64 = BLOCK_BYTES + SEAL_OVERHEAD_BYTES;
 
@@ -70,7 +77,16 @@ impl HistoryBucket {
         Ok(Self { bucket: open_bucket(url)?, keys: required_keys()? })
     }
 
-    fn upload(&self, name: &Path, bytes: &[u8]) -> io::Result<()> {
+    fn open_object(self: &Arc<Self>, name: &Path) -> io::Result<RemoteFile> {
+        Ok(RemoteFile { remote: self.clone(), name: name.to_owned(), stored_size: self.bucket.size(name)? })
+    }
+
+    /// Uploads a file, unless another replica has. Encryption is randomised, so the plain bytes are compared.
+    fn upload(self: &Arc<Self>, name: &Path, bytes: &[u8]) -> io::Result<()> {
+        let download = || read_all(&self.open_object(name)?);
+        if download().is_ok_and(|stored| stored == bytes) {
+            return Ok(());
+        }
         let mut sealed = Vec::new();
         for (number, block) in
             (0..).zip(bytes.chunks(usize::try_from(BLOCK_BYTES).map_err(io::Error::other)?))
@@ -79,7 +95,7 @@ impl HistoryBucket {
             sealed.extend(self.keys.seal(&name, block).map_err(io::Error::other)?);
         }
         self.bucket.put(name, &sealed)?;
-        if self.bucket.get(name)? != sealed {
+        if download()? != bytes {
             return Err(io::Error::other("the bucket returned other bytes than were uploaded"));
         }
         Ok(())
@@ -155,6 +171,12 @@ fn file_name_of(path: &Path) -> &Path {
     Path::new(path.file_name().unwrap_or_default())
 }
 
+fn marker_of(path: &Path) -> PathBuf {
+    let mut marker = path.as_os_str().to_owned();
+    marker.push(MARKER_SUFFIX);
+    marker.into()
+}
+
 impl HistoryDisk {
     pub(crate) fn new(local: Arc<dyn Disk>, connect: BucketConnector) -> Self {
         Self { local, connect, remotes: Mutex::default(), drafts: TemporaryFiles::default() }
@@ -191,10 +213,9 @@ impl Disk for HistoryDisk {
             return local;
         }
         let Some(remote) = self.remote_of_file(path)? else { return local };
-        let name = file_name_of(path).to_owned();
-        let stored_size =
-            remote.bucket.size(&name).map_err(|error| io::Error::new(io::ErrorKind::NotFound, error))?;
-        Ok(Arc::new(RemoteFile { remote, name, stored_size }))
+        self.local.open(&marker_of(path))?;
+        let file = remote.open_object(file_name_of(path));
+        Ok(Arc::new(file.map_err(|error| io::Error::new(io::ErrorKind::NotFound, error))?))
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
@@ -209,10 +230,13 @@ impl Disk for HistoryDisk {
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
-        let local = self.local.list(directory);
-        let Some(remote) = self.remote_bucket_for(directory)? else { return local };
-        let mut names = if is_missing(&local) { Vec::new() } else { local? };
-        names.extend(remote.bucket.list(Path::new("")).unwrap_or_default());
+        let mut names = self.local.list(directory)?;
+        if self.remote_bucket_for(directory)?.is_none() {
+            return Ok(names);
+        }
+        for name in &mut names {
+            name.truncate(name.strip_suffix(MARKER_SUFFIX).unwrap_or(name).len());
+        }
         names.sort();
         names.dedup();
         Ok(names)
@@ -220,7 +244,11 @@ impl Disk for HistoryDisk {
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         match (self.drafts.take(from), self.remote_of_file(to)?) {
-            (Some(draft), Some(remote)) => remote.upload(file_name_of(to), &draft.lock_bytes()),
+            (Some(draft), Some(remote)) => {
+                remote.upload(file_name_of(to), &draft.lock_bytes())?;
+                let marker = marker_of(to);
+                self.local.open(&marker).or_else(|_| self.local.create(&marker))?.sync()
+            }
             (None, _) | (_, None) => self.local.rename(from, to),
         }
     }
@@ -231,7 +259,7 @@ impl Disk for HistoryDisk {
         }
         let local = self.local.remove(path);
         match self.remote_of_file(path)? {
-            Some(remote) if is_missing(&local) => remote.bucket.remove(file_name_of(path)),
+            Some(_) if is_missing(&local) => self.local.remove(&marker_of(path)),
             Some(_) | None => local,
         }
     }

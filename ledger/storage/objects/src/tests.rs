@@ -145,6 +145,32 @@ fn urls_are_validated() {
 }
 
 #[test]
+fn replicas_store_old_history_once_and_see_only_their_own_segments() {
+    let (bucket, archive) = (Arc::new(MemoryBucket::default()), Path::new("1/journal/archive"));
+    let [first, second] = [(); 2].map(|()| {
+        let bucket = bucket.clone();
+        let connect = move |_url: &Path| Ok(HistoryBucket { bucket: bucket.clone(), keys: test_keys("1") });
+        let disk = HistoryDisk::new(Arc::new(MemoryDisk::new()), Box::new(connect));
+        disk.create_dir(archive).unwrap();
+        write_file_atomically(&disk, Path::new("1/journal/archive.url"), b"s3://bank/history", 1).unwrap();
+        disk
+    });
+    let (name, path) = (Path::new("segment"), archive.join("segment"));
+    let move_segment = |disk: &HistoryDisk| write_file_atomically(disk, &path, b"records", 1).unwrap();
+    move_segment(&first);
+    assert!(second.list(archive).unwrap().is_empty() && second.open(&path).is_err());
+    let stored = bucket.get(name).unwrap();
+    move_segment(&second);
+    assert_eq!(bucket.get(name).unwrap(), stored, "an intact object is not uploaded again");
+    bucket.put(name, &stored[1..]).unwrap();
+    move_segment(&second);
+    second.remove(&path).unwrap();
+    assert!(second.list(archive).unwrap().is_empty());
+    assert_eq!(read_all(&*first.open(&path).unwrap()).unwrap(), b"records");
+    assert_eq!(bucket.list(Path::new("")).unwrap(), ["segment"]);
+}
+
+#[test]
 fn old_history_is_read_from_the_bucket_at_any_offset() {
     let (local, bucket) = (Arc::new(MemoryDisk::new()), Arc::new(MemoryBucket::default()));
     let (archive, shared) = (Path::new("1/journal/archive"), bucket.clone());
@@ -157,7 +183,7 @@ fn old_history_is_read_from_the_bucket_at_any_offset() {
     write_file_atomically(&disk, Path::new("1/journal/archive.url"), b"s3://bank/history", 1).unwrap();
     let (path, content) = (archive.join("segment"), (0..=250).cycle().take(150_000).collect::<Vec<u8>>());
     write_file_atomically(&disk, &path, &content, 1).unwrap();
-    assert_eq!(local.list(archive).unwrap(), ["earlier"]);
+    assert_eq!(local.list(archive).unwrap(), ["earlier", "segment.remote"]);
     assert_eq!(disk.list(archive).unwrap(), ["earlier", "segment"]);
     let file = disk.open(&path).unwrap();
     assert_eq!(read_all(&*file).unwrap(), content);
