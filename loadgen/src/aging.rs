@@ -5,7 +5,7 @@
 //! embedded, durable ledger:
 //!
 //! 1. Without a restart, which would hide growth, to measure memory, throughput, CPU and disk.
-//! 2. With a restart at the end of each year, which is timed, and after which the portfolio is counted.
+//! 2. With restarts at the end of each year, which are timed, and after which the portfolio is counted.
 //!
 //! **Invariant.** A report is verified only if every operation was accepted, both ledgers pass their audit and have
 //! the same portfolio, and the first loan is still known.
@@ -27,6 +27,9 @@ use std::time::Instant;
 
 /// Memory is the mean of samples over this many days at the end of a year, which span several checkpoints.
 const SAMPLED_DAYS: u64 = 60;
+
+/// A single restart varies by a third, so the restart time is the median of this many.
+const RESTARTS_PER_YEAR: usize = 5;
 
 /// The parameters of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -95,11 +98,16 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
             bank.run_day(&ledger)?;
             progress.done(1);
         }
-        drop(ledger);
-        let started = Instant::now();
-        ledger = plan.open(&path)?;
-        ledger.business_date()?;
-        year.restart_ms = started.elapsed().as_secs_f64() * 1e3;
+        let mut restarts = Vec::new();
+        for _ in 0..RESTARTS_PER_YEAR {
+            drop(ledger);
+            let started = Instant::now();
+            ledger = plan.open(&path)?;
+            ledger.business_date()?;
+            restarts.push(started.elapsed());
+        }
+        restarts.sort_unstable();
+        year.restart_ms = restarts[RESTARTS_PER_YEAR / 2].as_secs_f64() * 1e3;
         for product in ledger.portfolio()?.products {
             year.open_loans += product.open.loans;
             year.closed_loans += product.closed + product.given_up.loans;
