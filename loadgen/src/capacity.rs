@@ -112,6 +112,9 @@ pub struct Capacity {
     pub memory_per_account: Mean,
     /// Disk usage per retained transfer: the journal, the id index and lookups.
     pub disk_per_transfer: Mean,
+    /// The fraction of that which is in the journal, and can move to object storage. The id index stays on the node but
+    /// is included, because it is negligible for ascending ids.
+    pub journal_share: f64,
     /// Network traffic per transfer, from the client and between all replicas. Zero if it was not measured.
     pub network_per_transfer: Mean,
 }
@@ -126,6 +129,7 @@ struct ReplicaSample {
     memory: f64,
     recycled_disk: f64,
     disk_per_transfer: f64,
+    journal_share: f64,
 }
 
 impl ReplicaSample {
@@ -144,12 +148,14 @@ impl ReplicaSample {
             let parts = parts.filter(|(name, _)| RECYCLED_DIRS.contains(&name.as_str()) == is_recycled);
             to_f64(parts.map(|(_, bytes)| bytes).sum()) / replicas
         };
+        let journal_bytes = report.disk_parts.get("journal").copied().unwrap_or(0);
         Ok(Self {
             shards: f64::from(report.shards.max(1)),
             cpu_per_transfer: (report.cpu_seconds - client_cpu) / to_f64(report.done) / replicas,
             memory: to_f64(report.rss_bytes) / replicas - accounts,
             recycled_disk: disk(true),
             disk_per_transfer: ratio_or_zero(disk(false), to_f64(report.done + report.warm_up)),
+            journal_share: ratio_or_zero(to_f64(journal_bytes) / replicas, disk(false)),
         })
     }
 }
@@ -199,6 +205,7 @@ impl Capacity {
             disk_of_node: line(|sample| sample.recycled_disk),
             memory_per_account: Mean::from_values(reports.iter().map(|report| report.rss_bytes_per_account)),
             disk_per_transfer: Mean::from_values(samples.iter().map(|sample| sample.disk_per_transfer)),
+            journal_share: Mean::from_values(samples.iter().map(|sample| sample.journal_share)).mean,
             network_per_transfer: Mean::from_values(
                 reports.iter().filter_map(|report| report.network_bytes_per_record),
             ),

@@ -3,7 +3,7 @@
 //! An account consumes three resources: memory (its record and index on every replica), disk (its transfers,
 //! retained for years) and CPU (its transfers at the peak hour). Nodes are identical and indivisible, so the
 //! most demanding of the three determines their number. Disk beyond that of the nodes is bought per gigabyte,
-//! as is traffic between replicas if it has a price. Every input is printed along with the result of doubling
+//! as are object storage for old history and traffic between replicas. Every input is printed along with the result of doubling
 //! it.
 //!
 //! All other layers of a bank's IT are deliberately excluded. They are listed with the result, so that it is
@@ -40,6 +40,9 @@ pub struct Prices {
     pub node: Node,
     /// The price of disk beyond that of the nodes, in yuan per gigabyte (10^9 bytes) per month.
     pub disk_yuan_per_gigabyte_month: f64,
+    /// The price of object storage in the same unit, if it differs.
+    #[serde(default)]
+    pub object_yuan_per_gigabyte_month: Option<f64>,
     /// The price of traffic between replicas, in yuan per gigabyte. Zero within one site.
     #[serde(default)]
     pub network_yuan_per_gigabyte: f64,
@@ -79,6 +82,8 @@ pub struct Usage {
     pub replicas: f64,
     /// The retention period of transfers.
     pub retention_years: f64,
+    /// The age at which history moves to object storage, where it is stored once. If it is absent, history stays on every replica.
+    pub local_history_years: Option<f64>,
     /// The target utilisation of a node's memory and CPUs, as a fraction.
     #[serde(alias = "utilisation")]
     pub fill: f64,
@@ -134,6 +139,7 @@ impl Default for Usage {
             peak_over_mean: 10.0,
             replicas: 3.0,
             retention_years: 5.0,
+            local_history_years: None,
             fill: 0.6,
             reserved_gibibytes: 2.0,
             shards_per_node: 8.0,
@@ -152,7 +158,7 @@ pub struct Cost {
     pub yuan_per_account_year: f64,
     /// The part spent on nodes.
     pub nodes_yuan: f64,
-    /// The part spent on disk beyond that of the nodes.
+    /// The part spent on disk beyond that of the nodes, and on object storage.
     pub disk_yuan: f64,
     /// The part spent on network traffic.
     pub network_yuan: f64,
@@ -172,6 +178,8 @@ pub struct Cost {
     pub peak_per_second: f64,
     /// Disk usage of all replicas at full retention, in gigabytes.
     pub disk_gigabytes: f64,
+    /// Old history in object storage at full retention, in gigabytes. It is not part of `disk_gigabytes`.
+    pub object_gigabytes: f64,
 }
 
 pub(crate) const GIBIBYTE_BYTES: f64 = 1_073_741_824.0;
@@ -216,8 +224,13 @@ pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &Acc
     let transfers_per_year = usage.accounts * usage.transfers_per_account_day * DAYS_PER_YEAR;
     let retained_transfers = transfers_per_year * usage.retention_years;
     let load_bytes = usage.accounts * load.disk_bytes_per_year * usage.retention_years;
-    let disk_gigabytes =
-        (retained_transfers * usage.disk_per_transfer(capacity) + load_bytes) * usage.replicas / 1e9;
+    let archived_years =
+        usage.local_history_years.map_or(0.0, |local| (usage.retention_years - local).max(0.0));
+    let object_gigabytes =
+        transfers_per_year * archived_years * usage.disk_per_transfer(capacity) * capacity.journal_share
+            / 1e9;
+    let history_gigabytes = (retained_transfers * usage.disk_per_transfer(capacity) + load_bytes) / 1e9;
+    let disk_gigabytes = (history_gigabytes - object_gigabytes) * usage.replicas;
     let usable_disk =
         (node.disk_gigabytes - capacity.disk_of_node.cost_at_shards(usage.shards_per_node) / 1e9).max(0.0);
     let nodes_for_disk = ratio_or_zero(disk_gigabytes, usable_disk);
@@ -230,7 +243,10 @@ pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &Acc
     let network_gigabytes = transfers_per_year * bytes_per_transfer * cross_shard / 1e9;
     let per_account = |yuan: f64| ratio_or_zero(yuan, usage.accounts);
     let nodes_yuan = per_account(nodes * node.yuan_per_year);
-    let disk_yuan = per_account(extra_disk_gigabytes * prices.disk_yuan_per_gigabyte_month * 12.0);
+    let object_price = prices.object_yuan_per_gigabyte_month.unwrap_or(prices.disk_yuan_per_gigabyte_month);
+    let monthly_storage =
+        extra_disk_gigabytes * prices.disk_yuan_per_gigabyte_month + object_gigabytes * object_price;
+    let disk_yuan = per_account(monthly_storage * 12.0);
     let network_yuan = per_account(network_gigabytes * prices.network_yuan_per_gigabyte);
     Cost {
         yuan_per_account_year: nodes_yuan + disk_yuan + network_yuan,
@@ -245,6 +261,7 @@ pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &Acc
         mean_per_second,
         peak_per_second,
         disk_gigabytes,
+        object_gigabytes,
     }
 }
 
@@ -357,6 +374,16 @@ pub fn input_sensitivities(capacity: &Capacity, prices: &Prices) -> Vec<Assumpti
             p.usage.scale_out_cpu_factor *= 2.0;
         }),
     ];
+    if let Some(years) = usage.local_history_years {
+        all.push(("usage: years of history on the nodes", years, |_, p| {
+            p.usage.local_history_years = p.usage.local_history_years.map(|years| years * 2.0);
+        }));
+    }
+    if let Some(price) = prices.object_yuan_per_gigabyte_month {
+        all.push(("price: object storage, yuan per gigabyte and month", price, |_, p| {
+            p.object_yuan_per_gigabyte_month = p.object_yuan_per_gigabyte_month.map(|price| price * 2.0);
+        }));
+    }
     if !capacity.is_replicated {
         all.push(("usage: CPU overhead relative to a single node", usage.processor_overhead, |_, p| {
             p.usage.processor_overhead *= 2.0;
@@ -392,6 +419,8 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
         ("usage.accounts", usage.accounts),
         ("usage.replicas", usage.replicas),
         ("usage.fill", usage.fill),
+        ("usage.local_history_years", usage.local_history_years.unwrap_or(1.0)),
+        ("object_yuan_per_gigabyte_month", prices.object_yuan_per_gigabyte_month.unwrap_or(1.0)),
         ("usage.cross_shard_cpu_factor", usage.cross_shard_cpu_factor),
         ("usage.scale_out_cpu_factor", usage.scale_out_cpu_factor),
     ];
@@ -446,6 +475,7 @@ mod tests {
             date: "2026-01-01".to_owned(),
             node,
             disk_yuan_per_gigabyte_month: 1.0,
+            object_yuan_per_gigabyte_month: None,
             network_yuan_per_gigabyte: 0.0,
             usage: Usage {
                 accounts: 64.0 * GIBIBYTE_BYTES / 256.0,
@@ -469,6 +499,7 @@ mod tests {
             disk_of_node: CostLine::default(),
             memory_per_account: Mean { mean: 128.0, ..Mean::default() },
             disk_per_transfer: Mean { mean: 100.0, ..Mean::default() },
+            journal_share: 0.8,
             network_per_transfer: Mean::default(),
         }
     }
@@ -492,6 +523,21 @@ mod tests {
         assert!((charged.nodes_for_processor / local.nodes_for_processor - 2.5).abs() < 1e-9);
         assert!((charged.disk_gigabytes / local.disk_gigabytes - 1.5).abs() < 1e-9);
         assert_eq!(calculate_cost(&Capacity { cross_shard_share: 0.5, ..sample_capacity() }, &mixed), local);
+    }
+
+    /// Five years are 5,475 transfers an account. Of 100 bytes each, 80 move to the bucket after 1,095 transfers.
+    #[test]
+    fn old_history_is_charged_once_at_the_object_price() {
+        let mut prices = Prices { object_yuan_per_gigabyte_month: Some(0.25), ..sample_prices() };
+        prices.usage.local_history_years = Some(1.0);
+        let cost = calculate_cost(&sample_capacity(), &prices);
+        let (on_nodes, in_bucket) = (3.0 * (1_095.0 * 100.0 + 4_380.0 * 20.0), 4_380.0 * 80.0);
+        assert!((cost.disk_yuan - (on_nodes + in_bucket * 0.25) / 1e9 * 12.0).abs() < 1e-9, "{cost:?}");
+        prices.usage.local_history_years = Some(7.0);
+        assert_eq!(
+            calculate_cost(&sample_capacity(), &prices),
+            calculate_cost(&sample_capacity(), &sample_prices())
+        );
     }
 
     #[test]

@@ -66,6 +66,7 @@ mod tests {
             disk_of_node: CostLine::default(),
             memory_per_account: Mean { mean: GIBIBYTE_BYTES / 1e6, ..Mean::default() },
             disk_per_transfer: Mean { mean: 100.0, ..Mean::default() },
+            journal_share: 0.8,
             network_per_transfer: Mean::default(),
         };
         let node = Node {
@@ -78,6 +79,7 @@ mod tests {
         let prices = Prices {
             source: String::new(),
             date: String::new(),
+            object_yuan_per_gigabyte_month: None,
             node,
             disk_yuan_per_gigabyte_month: 1.0,
             network_yuan_per_gigabyte: 0.0,

@@ -216,7 +216,10 @@ fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
             "{:.0} accounts per node; {:.0} transfers/s on average, {:.0} at the peak hour",
             cost.accounts_per_node, cost.mean_per_second, cost.peak_per_second
         ),
-        format!("{:.0} GB of transfers on all replicas at full retention", cost.disk_gigabytes),
+        format!(
+            "{:.0} GB of transfers on all replicas at full retention, and {:.0} GB in object storage",
+            cost.disk_gigabytes, cost.object_gigabytes
+        ),
         format!(
             "compared with the {REFERENCE_YUAN} yuan that a digital bank pays for its entire core \
              system, the core ledger's hardware share would be {share:.1} %"
