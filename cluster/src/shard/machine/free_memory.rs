@@ -26,4 +26,4 @@ fn trim_heap() {
 
 /// Does nothing: other allocators have no such call.
 #[cfg(not(all(target_os = "linux", target_env = "gnu")))]
-fn trim() {}
+fn trim_heap() {}
