@@ -63,7 +63,9 @@ pub fn inject_borrower_lists(book: &mut Book, listed: &[u32], separately: bool) 
         let offset = if separately { u128::from(slot) } else { 0 };
         BorrowerKey { customer: borrower.customer.saturating_add(offset), ..borrower }
     };
-    let open = listed.iter().map(|slot| (*slot, borrower_of(*slot)));
-    let (borrowers, _) = OpenLoansByBorrower::restore(open, borrower_of);
+    let mut borrowers = OpenLoansByBorrower::default();
+    for slot in listed {
+        borrowers.add(*slot, borrower_of);
+    }
     book.loans.register.borrowers = borrowers;
 }

@@ -465,3 +465,46 @@ fn uncompressed_layout_matches_first_release() {
     store.load(&mut visit).unwrap();
     assert_eq!(versions, [0, 1, 0, 3, 4, 4, 4, 4, 4]);
 }
+
+/// There are enough pages for read-ahead, and runs with and without pages that need a buffer.
+#[test]
+fn column_pages_are_read_back_beside_others_and_raise_the_format_version() {
+    let disk = MemoryDisk::new();
+    let accounts = fen_book::snapshot::Table::Accounts.number();
+    let is_random = |id: PageId| id.page % 100 == 99;
+    let content = |id: PageId| {
+        let noise = || (0..16_384).flat_map(|word| fen_book::slots::hash_of(word).to_le_bytes()).collect();
+        let mut page: Vec<u8> = if is_random(id) { noise() } else { vec![0; PAGE_BYTES] };
+        page[128..132].copy_from_slice(&id.page.to_le_bytes());
+        page
+    };
+    let mut store = open(&disk).unwrap();
+    let mut draft = store.begin_draft().unwrap();
+    draft.enable_column_pages();
+    for id in (0..1_100).map(|page| PageId { table: accounts, page }) {
+        draft.put_page(id, &content(id)).unwrap();
+    }
+    draft.finish(b"").unwrap();
+    // This checkpoint writes no column page, but keeps the earlier ones.
+    let number = open(&disk).unwrap().write_checkpoint([], b"").unwrap();
+    let (manifest, mut version) =
+        (disk.open(&Path::new(DIRECTORY).join(manifest_file_name(number))).unwrap(), [0]);
+    manifest.read_at(&mut version, 8).unwrap();
+    assert_eq!(version, [3]);
+
+    let (generation, mut packed, mut plain) = (open(&disk).unwrap().current(), 0, 0);
+    let mut visit_packed = |id: PageId, page: fen_book::pages::LoadedPage<'_>| {
+        assert_eq!(matches!(page, fen_book::pages::LoadedPage::Plain(_)), is_random(id));
+        packed += 1;
+        Ok(())
+    };
+    generation.load_packed_where(&|_| true, &mut visit_packed).unwrap();
+    let mut visit_plain = |id: PageId, page: &[u8]| {
+        plain += usize::from(page == content(id));
+        Ok(())
+    };
+    generation.load(&mut visit_plain).unwrap();
+    assert_eq!((packed, plain), (1_100, 1_100));
+    let (id, mut page) = (PageId { table: accounts, page: 7 }, vec![9; PAGE_BYTES]);
+    assert!(generation.read(id, &mut page).unwrap() && page == content(id));
+}
