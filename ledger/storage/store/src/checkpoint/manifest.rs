@@ -44,7 +44,7 @@ pub(super) fn parse_generation_number(name: &str) -> Option<u64> {
 struct ManifestPrefix {
     magic: [u8; 8],
     version: u32,
-    /// The checksum of everything after this field, to the end of the file.
+    /// See [`checksum`].
     checksum: u32,
     generation: u64,
     pages: u64,
@@ -70,6 +70,11 @@ struct PageEntry {
 
 const ENTRY_BYTES: usize = 32;
 const _: () = assert!(size_of::<PageEntry>() == ENTRY_BYTES);
+
+/// Returns the checksum of everything after its own field. From version 3 it covers the version too.
+fn checksum(version: u32, manifest: &[u8]) -> u32 {
+    crc32c::crc32c_append(if version > LZ4_VERSION { version } else { 0 }, &manifest[CHECKSUM_FROM..])
+}
 
 /// The contents of a manifest.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -113,7 +118,7 @@ impl Manifest {
             let item = PageEntry { hash, table: id.table, compressed_bytes, page: id.page, slot, checksum };
             bytes.extend_from_slice(item.as_bytes());
         }
-        head.checksum = crc32c::crc32c(&bytes[CHECKSUM_FROM..]);
+        head.checksum = checksum(head.version, &bytes);
         bytes[..HEAD_BYTES].copy_from_slice(head.as_bytes());
         bytes
     }
@@ -131,7 +136,7 @@ impl Manifest {
         if head.version > FORMAT_VERSION {
             return Err(CheckpointError::Newer { file, found: head.version, supported: FORMAT_VERSION });
         }
-        if head.version == 0 || head.checksum != crc32c::crc32c(&bytes[CHECKSUM_FROM..]) {
+        if head.version == 0 || head.checksum != checksum(head.version, bytes) {
             return Err(corrupt("its checksum does not match"));
         }
         if head.generation != generation || generation == 0 {
@@ -240,8 +245,17 @@ mod tests {
 
     #[test]
     fn manifest_round_trips_and_detects_bit_flips() {
-        let bytes = sample_manifest().encode();
-        assert_eq!(Manifest::decode(&bytes, 12).unwrap(), sample_manifest());
+        for may_have_column_pages in [false, true] {
+            assert_round_trip_and_corruption_detected(&Manifest {
+                may_have_column_pages,
+                ..sample_manifest()
+            });
+        }
+    }
+
+    fn assert_round_trip_and_corruption_detected(manifest: &Manifest) {
+        let bytes = manifest.encode();
+        assert_eq!(Manifest::decode(&bytes, 12).unwrap(), *manifest);
         assert!(Manifest::decode(&bytes, 13).is_err());
         for bit in 0..bytes.len() * 8 {
             let mut corrupted = bytes.clone();
