@@ -8,8 +8,8 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::{
-    Account, AccountId, Amount, Book, Code, Command, Prefetch, Side, Timestamp, Transfer, TransferFlags,
-    TransferId,
+    Account, AccountId, AccountSlot, Amount, Book, Code, Command, Prefetch, Side, Timestamp, Transfer,
+    TransferFlags, TransferId,
 };
 use fen_terms::Rate;
 
@@ -88,11 +88,15 @@ fn both_sides_of_a_split_keep_at_most_60_percent() {
         println!("{side:?}: {accounts} accounts, {before} bytes before, {after} after");
         assert!(after * 100 <= before * 60, "{side:?}: {before} bytes before, {after} after");
 
-        // Reports unpack nothing. An audit does, until the copies are released.
+        // Reports and audits unpack nothing. Borrowing an account does, until the copies are released.
         served_loans += u128::from(book.portfolio().products[0].open.loans);
         book.loans().feed(&mut |_| ());
         assert_eq!(book.allocated_record_bytes(), after);
         assert_eq!(book.loans().audit(book.accounts()), Vec::<String>::new());
+        assert_eq!(book.allocated_record_bytes(), after);
+        for (slot, account) in (0..).zip(book.accounts().scan()) {
+            assert_eq!(*book.accounts().get(AccountSlot::new(slot)), account);
+        }
         assert!(book.allocated_record_bytes() > after);
         apply(&mut book, &Command::Pulse);
         assert_eq!(book.allocated_record_bytes(), after);
