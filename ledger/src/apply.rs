@@ -7,6 +7,7 @@
 
 use crate::checkpoint::CheckpointWork;
 use crate::error::{LedgerError, LedgerResult};
+use crate::index_files::IndexFiles;
 use crate::log::{LoggedSubmission, send_reply};
 use crate::notification::ApplyNotification;
 use crate::recovery::{RebuiltShard, Recoverer};
@@ -59,6 +60,7 @@ pub(crate) struct ApplyThread {
     pub(crate) progress: ApplyProgress,
     /// Rebuilds the shard after a command has failed.
     pub(crate) recoverer: Recoverer,
+    pub(crate) index_files: IndexFiles,
 }
 
 /// The progress of the apply thread.
@@ -69,6 +71,8 @@ pub(crate) struct ApplyProgress {
     /// The segment of the last applied entry, or the log's last segment at opening.
     segment: Option<SegmentNumber>,
     checkpoint_is_running: bool,
+    /// The number of checkpoints that were started since the ledger was opened.
+    checkpoints_started: u64,
     pages_are_pending: bool,
     /// Whether records may be left to retire. The next checkpoint waits until there are none.
     is_retiring: bool,
@@ -103,7 +107,7 @@ impl ApplyThread {
     }
 
     /// Minimises the replay at the next opening: finishes the running checkpoint and writes another for later
-    /// changes.
+    /// changes. The stored id indexes are replaced only after a checkpoint, because a short session changes few ids.
     fn close(&mut self) {
         // A checkpoint requires the history before it to be sealed.
         if self.progress.fatal_error.is_some() || !self.progress.unsealed.is_empty() {
@@ -114,6 +118,7 @@ impl ApplyThread {
             self.begin_checkpoint();
             self.copy_remaining_checkpoint_pages();
         }
+        self.index_files.store(self.shard.book(), self.progress.checkpoints_started > 0);
     }
 
     fn copy_remaining_checkpoint_pages(&mut self) {
@@ -309,6 +314,7 @@ impl ApplyThread {
     }
 
     fn begin_checkpoint(&mut self) {
+        self.progress.checkpoints_started += 1;
         let Some(segment) = self.progress.segment else { return };
         let (header, pages) = self.shard.freeze(segment);
         let _stopped = self.to_checkpoint.send(CheckpointWork::Begin(Box::new(header)));

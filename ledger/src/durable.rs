@@ -11,6 +11,7 @@ use crate::body::Body;
 use crate::checkpoint::CheckpointThread;
 use crate::clock::Clock;
 use crate::error::{LedgerError, LedgerResult};
+use crate::index_files::IndexFiles;
 use crate::log::{LogThread, Submission};
 use crate::lookup::Indexer;
 use crate::maintenance::MaintenanceWorker;
@@ -155,6 +156,7 @@ impl DurableBackend {
             checkpoint_bytes: options.checkpoint_bytes,
             progress: ApplyProgress::after_replay(replayed_bytes, log.wal.current_segment()),
             recoverer,
+            index_files: IndexFiles(Arc::clone(disk)),
         };
         let mut threads = vec![
             spawn("fen-log", &stop, move || log.run(&submitted))?,
@@ -293,7 +295,7 @@ impl DurableBackend {
 
 impl Drop for DurableBackend {
     /// Waits until all submitted commands are durable, applied and acknowledged. Also waits for a checkpoint
-    /// if much was logged since the last one.
+    /// if much was logged since the last one, and for a large ledger's id indexes.
     fn drop(&mut self) {
         self.submissions = None;
         self.disk_space.close();

@@ -96,6 +96,7 @@ pub mod feed;
 mod format;
 #[doc(hidden)]
 pub mod history;
+mod index_files;
 pub mod lending;
 pub mod loan_postings;
 mod log;

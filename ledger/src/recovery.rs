@@ -11,9 +11,11 @@
 
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::format::{FormatFile, check_or_create};
+use crate::index_files::IndexFiles;
 use crate::shard::{CheckpointHeader, Shard, touched_ids};
 use crate::skipped::{SkippedCommand, SkippedList, skipped_command_error};
 use crate::stop::panic_message;
+use fen_book::snapshot::StoredIndexSource;
 use fen_book::{Chunk, Command, Reply};
 use fen_store::checkpoint::{CheckpointError, PageStore};
 use fen_store::disk::Disk;
@@ -293,8 +295,9 @@ struct RestoredCheckpoint {
 fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<RestoredCheckpoint> {
     let path = Path::new(CHECKPOINT_DIRECTORY);
     let newest = PageStore::open(Arc::clone(disk), path);
+    let indexes: Arc<dyn StoredIndexSource> = Arc::new(IndexFiles(Arc::clone(disk)));
     let restored = match &newest {
-        Ok(store) => Shard::restore(store, Arc::clone(journal)),
+        Ok(store) => Shard::restore_with_indexes(store, Arc::clone(journal), Some(&indexes)),
         Err(error) => Err(open_error(error)),
     };
     let (error, is_corruption) = match (restored, newest) {

@@ -11,7 +11,7 @@ use fen_book::loan::command::LoanReply;
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::pages::LoadedPage;
 use fen_book::purpose::{PaymentStep, RemotePayee};
-use fen_book::snapshot::{Header, Restore, Table, TablePage};
+use fen_book::snapshot::{Header, Restore, StoredIndexSource, Table, TablePage};
 use fen_book::{
     AccountId, Behaviour, Book, Chunk, Command, DayEndTask, Named, Prefetch, QueryFilter, Reply, Side,
     Timestamp, Transfer, TransferFlags, TransferId,
@@ -93,7 +93,16 @@ impl Shard {
     /// # Errors
     /// Returns [`LedgerError::Open`] if a page or the header is corrupt or from another release.
     pub fn restore(store: &PageStore, journal: Arc<Journal>) -> LedgerResult<Self> {
-        let restored = Self::restore_with_other_tables(store, journal, &mut |page, _| {
+        Self::restore_with_indexes(store, journal, None)
+    }
+
+    /// Like [`Shard::restore`], but starts from the stored id indexes, if there are any.
+    pub(crate) fn restore_with_indexes(
+        store: &PageStore,
+        journal: Arc<Journal>,
+        indexes: Option<&Arc<dyn StoredIndexSource>>,
+    ) -> LedgerResult<Self> {
+        let restored = Self::restore_all_tables(store, journal, indexes, &mut |page, _| {
             Err(format!("table {} is unknown to this release", page.table))
         });
         restored.map_err(|error| {
@@ -110,6 +119,15 @@ impl Shard {
     pub fn restore_with_other_tables(
         store: &PageStore,
         journal: Arc<Journal>,
+        others: &mut PageVisitor<'_>,
+    ) -> LedgerResult<Self> {
+        Self::restore_all_tables(store, journal, None, others)
+    }
+
+    fn restore_all_tables(
+        store: &PageStore,
+        journal: Arc<Journal>,
+        indexes: Option<&Arc<dyn StoredIndexSource>>,
         others: &mut PageVisitor<'_>,
     ) -> LedgerResult<Self> {
         let open_error = |error: &dyn std::fmt::Display| LedgerError::Open(error_message(error));
@@ -144,6 +162,9 @@ impl Shard {
         verify_retired_records(&generation, &marker).map_err(|error| checkpoint_load_error(&error))?;
         let skipped = restore.skip_retired(page_source(Arc::clone(&generation), &marker));
         let skipped = skipped.map_err(|reason| open_error(&reason))?;
+        if let Some(indexes) = indexes {
+            restore.use_stored_indexes(indexes);
+        }
         let mut visit = |id: PageId, page: LoadedPage<'_>| match page {
             page if id.table < OTHER_TABLES => restore.loaded_page(id.table, id.page, page),
             LoadedPage::Plain(bytes) => Ok(others(id, bytes)?),

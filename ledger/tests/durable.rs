@@ -276,3 +276,47 @@ fn examples_run_and_are_idempotent() {
         }
     }
 }
+
+/// The stored index is current, stale, corrupt and missing in turn.
+#[test]
+fn stored_id_index_never_changes_a_lookup() {
+    const LARGE: u128 = 270_000;
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("ids/accounts");
+    let open_and_add = |existing: u128, added: u128| {
+        let options = Options { secondary_indexes: false, ..options(1 << 20) };
+        let ledger = Ledger::open_with(directory.path(), &options).unwrap();
+        let ids: Vec<AccountId> = (1..existing + 500).rev().step_by(101).map(AccountId::new).collect();
+        for (id, found) in ids.iter().zip(ledger.lookup_accounts(&ids).unwrap()) {
+            assert_eq!(found.map(|account| account.id), Some(*id).filter(|id| id.get() <= existing));
+        }
+        for batch in (existing + 1..=existing + added).map(account).collect::<Vec<_>>().chunks(8_000) {
+            assert!(
+                ledger
+                    .create_accounts(batch)
+                    .unwrap()
+                    .iter()
+                    .all(|outcome| outcome.status.name() == "created")
+            );
+        }
+    };
+    open_and_add(0, LARGE);
+    let first = std::fs::read(&file).unwrap();
+    open_and_add(LARGE, 5_000);
+    let second = std::fs::read(&file).unwrap();
+    assert!(second != first, "a checkpoint replaces the file");
+
+    std::fs::write(&file, &first).unwrap();
+    open_and_add(LARGE + 5_000, 0);
+    assert!(std::fs::read(&file).unwrap() == first, "a session without a checkpoint keeps the file");
+
+    // Rotating the buckets keeps the entries, but not where a lookup would find them.
+    let mut corrupt = second;
+    corrupt[32..].rotate_left(8_000);
+    std::fs::write(&file, &corrupt).unwrap();
+    open_and_add(LARGE + 5_000, 0);
+    assert!(std::fs::read(&file).unwrap() != corrupt, "a corrupt file is written again");
+    std::fs::remove_file(&file).unwrap();
+    open_and_add(LARGE + 5_000, 0);
+    assert!(file.exists());
+}

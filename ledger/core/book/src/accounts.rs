@@ -82,6 +82,11 @@ impl Accounts {
         Self { table, limits, index, packed_index, limit_positions, served: None, packed_for: None }
     }
 
+    /// Returns the index of the ids that are not packed.
+    pub(crate) fn id_index(&self) -> &SlotIndex {
+        &self.index
+    }
+
     /// Returns the number of accounts.
     pub fn len(&self) -> usize {
         self.table.len()

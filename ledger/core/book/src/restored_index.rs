@@ -1,124 +1,90 @@
-//! Rebuilds id indexes on restart. Tens of millions of ids are indexed while the restore waits for the disk.
+//! Rebuilds id indexes on restart. The restore only hashes the ids; a thread for each large table indexes them meanwhile,
+//! or compares them with the index that was stored when the ledger was closed.
 
-use crate::slots::{PARTITION_COUNT, SlotIndex, hash_of};
+use crate::slots::{BulkLoader, IndexReconciler, LoadedIndex, RepeatedHashes, StoredIndex, hash_of};
 use std::panic::resume_unwind;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
-
-/// The number of hash bits below those that select a partition.
-const LOW_HASH_BITS: u32 = u32::BITS - PARTITION_COUNT.ilog2();
 
 /// The maximum initial capacity.
 const INITIAL_CAPACITY_MAX: usize = 1 << 27;
+/// The minimum number of entries for which an index is built on its own thread, and is worth storing.
+pub(crate) const THREADED_IDS_MIN: usize = 1 << 18;
+/// The number of entries that are sent to that thread together.
+const BLOCK_ENTRIES: usize = 1 << 13;
+/// The number of blocks by which that thread may lag behind.
+const QUEUED_BLOCKS_MAX: usize = 1_024;
 
-/// Hashes with their slots, grouped by the table partition that they belong to. Entries with the same hash
-/// keep their order.
-struct HashedSlots {
-    /// All partitions in one allocation. The operating system commits only the pages that are used.
-    entries: Vec<(u32, u32)>,
-    /// The capacity of each partition.
-    partition_capacity: usize,
-    lens: Vec<usize>,
-    /// Entries that did not fit their partition. There are few, because hashes are evenly distributed.
-    overflow: Vec<(u32, u32)>,
+/// An index that a restart needs before it can apply a command.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum IdIndexKind {
+    /// Accounts by id.
+    Accounts,
+    /// The loans in memory, by id.
+    Loans,
+    /// Recent loan events by id.
+    LoanEvents,
+    /// Open loans by customer.
+    Borrowers,
 }
 
-impl HashedSlots {
-    /// Creates a buffer with capacity for about `count` entries.
-    fn with_capacity(count: usize) -> Self {
-        let count = count.min(INITIAL_CAPACITY_MAX);
-        let partition_capacity =
-            (count / PARTITION_COUNT).saturating_add(count / PARTITION_COUNT / 16).saturating_add(16);
-        let entries = vec![(0, 0); PARTITION_COUNT.saturating_mul(partition_capacity)];
-        Self { entries, partition_capacity, lens: vec![0; PARTITION_COUNT], overflow: Vec::new() }
-    }
+impl IdIndexKind {
+    /// Every kind.
+    pub const ALL: [Self; 4] = [Self::Accounts, Self::Loans, Self::LoanEvents, Self::Borrowers];
 
-    #[inline]
-    fn push(&mut self, hash: u32, slot: u32) {
-        let partition = usize::try_from(hash >> LOW_HASH_BITS).unwrap_or(0);
-        let len = &mut self.lens[partition];
-        if *len < self.partition_capacity {
-            let position = partition.saturating_mul(self.partition_capacity).saturating_add(*len);
-            self.entries[position] = (hash, slot);
-            // The CPU's own prefetcher cannot follow this many streams.
-            self.entries.get(position.saturating_add(8)).inspect(|later| crate::cpu_cache::prefetch(*later));
-            *len = len.saturating_add(1);
-        } else {
-            self.overflow.push((hash, slot));
+    /// Returns a name that is suitable for a file.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Accounts => "accounts",
+            Self::Loans => "loans",
+            Self::LoanEvents => "loan-events",
+            Self::Borrowers => "borrowers",
         }
     }
-
-    /// Removes the entries whose hash an earlier entry of their partition has, and returns them.
-    fn take_repeated_hashes(&mut self) -> Vec<(u32, u32)> {
-        let (mut seen, mut repeated) = (vec![0_u64; (1 << LOW_HASH_BITS) / 64], Vec::new());
-        let word = |hash: u32| usize::try_from(hash % (1 << LOW_HASH_BITS) / 64).unwrap_or(0);
-        for (partition, len) in self.entries.chunks_mut(self.partition_capacity).zip(&mut self.lens) {
-            let mut kept = 0;
-            for index in 0..*len {
-                let (hash, slot) = partition[index];
-                if seen[word(hash)] & (1 << (hash % 64)) == 0 {
-                    seen[word(hash)] |= 1 << (hash % 64);
-                    partition[kept] = (hash, slot);
-                    kept = kept.saturating_add(1);
-                } else {
-                    repeated.push((hash, slot));
-                }
-            }
-            *len = kept;
-            for (hash, _) in &partition[..kept] {
-                seen[word(*hash)] = 0;
-            }
-        }
-        repeated
-    }
-
-    fn into_index(mut self, repeated_hashes: RepeatedHashes) -> RestoredIndex {
-        let returns_repeated = matches!(repeated_hashes, RepeatedHashes::Return);
-        let mut repeated = if returns_repeated { self.take_repeated_hashes() } else { Vec::new() };
-        let partitions = self.entries.chunks(self.partition_capacity).zip(&self.lens);
-        let mut index = SlotIndex::from_partitions(
-            &partitions.map(|(partition, len)| &partition[..*len]).collect::<Vec<_>>(),
-        );
-        for (hash, slot) in self.overflow {
-            if returns_repeated && index.candidate(hash).is_some() {
-                repeated.push((hash, slot));
-            } else {
-                index.insert(hash, slot);
-            }
-        }
-        RestoredIndex { index, repeated }
-    }
 }
 
-/// The minimum number of entries for which an index is built on its own thread.
-const THREADED_IDS_MIN: usize = 1 << 18;
-
-/// The treatment of an entry whose hash is already in the index.
-#[derive(Clone, Copy, Default)]
-pub(crate) enum RepeatedHashes {
-    /// It is inserted, because the keys are known to be unique.
-    #[default]
-    Insert,
-    /// It is returned to the caller, which compares the keys.
-    Return,
+/// Supplies the indexes that were stored earlier.
+pub trait StoredIndexSource: Send + Sync {
+    /// Returns an intact index of this kind, of any age, or `None` if there is none.
+    fn load(&self, kind: IdIndexKind) -> Option<StoredIndex<'static>>;
 }
 
-/// The result of a [`RestoreIndexBuilder`].
-#[derive(Default)]
-pub(crate) struct RestoredIndex {
-    pub(crate) index: SlotIndex,
-    /// The hashes and slots that were left out. Those with the same hash are in the order in which they were added.
-    pub(crate) repeated: Vec<(u32, u32)>,
-}
+/// Hashes with their slots.
+type Block = Vec<(u32, u32)>;
 
-/// The index of a table that is being restored. It is built concurrently with restoring the pages that follow
-/// the table.
+/// The index of a table that is being restored.
 #[derive(Default)]
 pub(crate) struct RestoreIndexBuilder {
-    hashed: Option<HashedSlots>,
+    /// The entries that have not been sent to the thread. A small table has no thread.
+    block: Block,
     repeated_hashes: RepeatedHashes,
     count: usize,
     added: usize,
-    builder: Option<JoinHandle<RestoredIndex>>,
+    stored: Option<(Arc<dyn StoredIndexSource>, IdIndexKind)>,
+    /// An empty block tells the thread that the table is complete.
+    thread: Option<(SyncSender<Block>, JoinHandle<LoadedIndex>)>,
+}
+
+/// Builds an index of about `count` entries. Returns `None` if the restore is abandoned.
+fn load_blocks(
+    blocks: &Receiver<Block>,
+    stored: Option<StoredIndex<'_>>,
+    count: usize,
+    repeated_hashes: RepeatedHashes,
+) -> Option<LoadedIndex> {
+    let next_block = || blocks.recv().ok().map(|block| Some(block).filter(|block| !block.is_empty()));
+    if let Some(mut reconciler) = stored.and_then(IndexReconciler::from_stored) {
+        while let Some(block) = next_block()? {
+            reconciler.extend(&block);
+        }
+        return Some(reconciler.finish(repeated_hashes));
+    }
+    let mut loader = BulkLoader::with_capacity(count.min(INITIAL_CAPACITY_MAX));
+    while let Some(block) = next_block()? {
+        loader.extend(block);
+    }
+    Some(loader.finish(repeated_hashes))
 }
 
 impl RestoreIndexBuilder {
@@ -129,8 +95,12 @@ impl RestoreIndexBuilder {
 
     /// Creates an index for `count` records, each of which has at most one entry.
     pub(crate) fn for_record_count(count: u64, repeated_hashes: RepeatedHashes) -> Self {
-        let count = usize::try_from(count).unwrap_or(usize::MAX);
-        Self { hashed: Some(HashedSlots::with_capacity(count)), repeated_hashes, count, ..Self::default() }
+        Self { repeated_hashes, count: usize::try_from(count).unwrap_or(usize::MAX), ..Self::default() }
+    }
+
+    /// Starts from a stored index, if the table is large and the source has one.
+    pub(crate) fn use_stored_index(&mut self, source: &Arc<dyn StoredIndexSource>, kind: IdIndexKind) {
+        self.stored = Some((Arc::clone(source), kind));
     }
 
     /// Returns the number of records added so far.
@@ -153,31 +123,50 @@ impl RestoreIndexBuilder {
     /// Adds a record with its hash, if it has an entry, unless the expected number of records has been added.
     #[inline]
     pub(crate) fn add_record(&mut self, hash: Option<u32>, slot: u32) {
-        let Some(hashed) = self.hashed.as_mut().filter(|_| self.added < self.count) else { return };
+        if self.added == self.count {
+            return;
+        }
         if let Some(hash) = hash {
-            hashed.push(hash, slot);
+            self.block.push((hash, slot));
         }
         self.added = self.added.saturating_add(1);
-        if self.added == self.count && self.count >= THREADED_IDS_MIN {
-            self.start_builder();
+        if (self.added.is_multiple_of(BLOCK_ENTRIES) || self.added == self.count)
+            && self.count >= THREADED_IDS_MIN
+        {
+            self.send_block(self.added == self.count);
         }
     }
 
     #[cold]
-    fn start_builder(&mut self) {
-        let (repeated_hashes, hashed) = (self.repeated_hashes, self.hashed.take());
-        let fill = move || hashed.map(|hashed| hashed.into_index(repeated_hashes)).unwrap_or_default();
-        self.builder = Some(thread::spawn(fill));
+    fn send_block(&mut self, is_last: bool) {
+        let (count, repeated_hashes) = (self.count, self.repeated_hashes);
+        let (sender, _) = self.thread.get_or_insert_with(|| {
+            let (sender, blocks) = sync_channel(QUEUED_BLOCKS_MAX);
+            let stored = self.stored.take();
+            let load = move || {
+                let stored = stored.and_then(|(source, kind)| source.load(kind));
+                load_blocks(&blocks, stored, count, repeated_hashes).unwrap_or_default()
+            };
+            (sender, thread::spawn(load))
+        });
+        let block = std::mem::replace(&mut self.block, Vec::with_capacity(BLOCK_ENTRIES));
+        for block in Some(block).filter(|block| !block.is_empty()).into_iter().chain(is_last.then(Vec::new)) {
+            // This fails only if the thread has panicked, which `finish` reports.
+            let _panicked = sender.send(block);
+        }
     }
 
     /// Returns the index once all pages have been added.
-    pub(crate) fn finish(self) -> RestoredIndex {
-        match (self.builder, self.hashed) {
-            (Some(builder), _) => builder.join().unwrap_or_else(|panic| resume_unwind(panic)),
-            (None, hashed) => {
-                hashed.map(|hashed| hashed.into_index(self.repeated_hashes)).unwrap_or_default()
-            }
+    pub(crate) fn finish(mut self) -> LoadedIndex {
+        if self.thread.is_some() && self.added < self.count {
+            self.send_block(true);
         }
+        if let Some((_sender, thread)) = self.thread {
+            return thread.join().unwrap_or_else(|panic| resume_unwind(panic));
+        }
+        let mut loader = BulkLoader::with_capacity(self.block.len());
+        loader.extend(self.block);
+        loader.finish(self.repeated_hashes)
     }
 }
 
@@ -203,18 +192,19 @@ mod tests {
     fn every_id_is_found_in_its_slot() {
         assert_all_found(0);
         assert_all_found(5_000);
-        assert_all_found(u32::try_from(THREADED_IDS_MIN).unwrap());
+        assert_all_found(50_000);
+        assert_all_found(u32::try_from(THREADED_IDS_MIN).unwrap() + 1);
     }
 
+    /// Whole blocks have no entry, and the table ends before the expected count.
     #[test]
-    fn slots_with_equal_hashes_keep_order_on_overflow() {
-        let mut hashed = HashedSlots::with_capacity(0);
-        (0..1_000).for_each(|slot| hashed.push(slot % 7, slot));
-        let RestoredIndex { index, mut repeated } = hashed.into_index(RepeatedHashes::Return);
-        assert!((0..7).all(|hash| index.candidate(hash) == Some(hash)) && index.len() == 7);
-        repeated.sort_by_key(|(hash, _)| *hash);
-        let mut expected: Vec<_> = (7..1_000).map(|slot| (slot % 7, slot)).collect();
-        expected.sort_unstable();
-        assert_eq!(repeated, expected);
+    fn records_without_an_entry_are_skipped() {
+        let count = u32::try_from(THREADED_IDS_MIN).unwrap();
+        let mut builder = RestoreIndexBuilder::for_record_count(count.into(), RepeatedHashes::Return);
+        let hash = |slot: u32| slot.is_multiple_of(20_000).then(|| hash_of(slot.into()));
+        (0..count - 1).for_each(|slot| builder.add_record(hash(slot), slot));
+        let index = builder.finish().index;
+        assert_eq!(index.len(), 14);
+        assert!((0..count).all(|slot| hash(slot).is_none_or(|hash| index.candidate(hash) == Some(slot))));
     }
 }

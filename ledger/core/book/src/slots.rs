@@ -9,8 +9,11 @@
 //! replicas must agree. Removal shifts entries back to close the gap, so there are no tombstones.
 
 mod bulk;
+mod reuse;
 
-pub(crate) use bulk::PARTITION_COUNT;
+pub(crate) use bulk::{BulkLoader, LoadedIndex, RepeatedHashes};
+pub(crate) use reuse::IndexReconciler;
+pub use reuse::StoredIndex;
 
 /// Hashes an id with two rounds of folded 64 x 64 -> 128 bit multiplication.
 #[inline]
@@ -49,9 +52,14 @@ impl Default for SlotIndex {
 impl SlotIndex {
     /// Creates a table that holds `count` entries without growing.
     pub fn with_capacity(count: usize) -> Self {
-        let buckets_min = count.saturating_add(count / 3).saturating_add(16);
-        let bits = buckets_min.next_power_of_two().trailing_zeros().clamp(4, 32);
+        let bits = Self::bits_for(count);
         Self { entries: vec![0; 1usize << bits], bits, len: 0 }
+    }
+
+    /// Returns the base-2 logarithm of the number of buckets for `count` entries.
+    fn bits_for(count: usize) -> u32 {
+        let buckets_min = count.saturating_add(count / 3).saturating_add(16);
+        buckets_min.next_power_of_two().trailing_zeros().clamp(4, 32)
     }
 
     /// Removes all entries and keeps the allocation.

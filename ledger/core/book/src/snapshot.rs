@@ -27,7 +27,7 @@ use crate::pendings::{Pending, Pendings};
 use crate::purpose::register::Purposes;
 use crate::quantity::{AccountId, Timestamp};
 use crate::receivables::register::{ReceivableTables, Receivables};
-use crate::restored_index::RestoreIndexBuilder;
+use crate::restored_index::{RestoreIndexBuilder, THREADED_IDS_MIN};
 use crate::retirement::{
     PageSource, PageSourceError, RecordRetirementState, RetiredListError, SkippedPages, TieredTables,
     is_retirement_metadata_table,
@@ -213,6 +213,33 @@ impl Book {
     }
 }
 
+pub use crate::restored_index::{IdIndexKind, StoredIndexSource};
+pub use crate::slots::StoredIndex;
+
+impl Book {
+    /// Returns whether a restore would ask for a stored index of this kind.
+    pub fn has_large_index(&self, kind: IdIndexKind) -> bool {
+        let register = &self.loans.register;
+        let index = match kind {
+            IdIndexKind::Accounts => self.accounts.id_index(),
+            IdIndexKind::Loans | IdIndexKind::Borrowers => register.id_index(),
+            IdIndexKind::LoanEvents => register.events.id_index(),
+        };
+        index.len() >= THREADED_IDS_MIN
+    }
+
+    /// Returns an index in the form that [`Restore::use_stored_indexes`] needs.
+    pub fn stored_index(&self, kind: IdIndexKind) -> StoredIndex<'_> {
+        let register = &self.loans.register;
+        match kind {
+            IdIndexKind::Accounts => self.accounts.id_index().as_stored(),
+            IdIndexKind::Loans => register.id_index().as_stored(),
+            IdIndexKind::LoanEvents => register.events.id_index().as_stored(),
+            IdIndexKind::Borrowers => register.borrowers.to_stored(),
+        }
+    }
+}
+
 /// Builds a book from a checkpoint, one page at a time, in order of table and page.
 #[derive(Default)]
 pub struct Restore {
@@ -293,6 +320,13 @@ impl Restore {
         self.skipped = self.retirement.prepare_restore(source, tables)?;
         self.loan_tables.presize_id_indexes();
         Ok(self.skipped.clone())
+    }
+
+    /// Starts from stored id indexes, which changes only the time that the restore takes. Call it after
+    /// [`Restore::skip_retired`] and before the first page.
+    pub fn use_stored_indexes(&mut self, source: &Arc<dyn StoredIndexSource>) {
+        self.account_ids.use_stored_index(source, IdIndexKind::Accounts);
+        self.loan_tables.use_stored_indexes(source);
     }
 
     fn restore_account_page(&mut self, page: LoadedPage<'_>) {

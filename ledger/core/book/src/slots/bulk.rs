@@ -1,84 +1,210 @@
-//! Fills a [`SlotIndex`] from entries that are grouped by the top bits of their hash.
+//! Builds a [`SlotIndex`] from many entries at once.
 //!
-//! Probing for a free bucket mispredicts a branch for most entries. Here, counting the entries of each home bucket
-//! gives every position in advance, and each partition is filled independently while it is in the CPU cache.
+//! Inserting them one by one would miss the CPU cache and mispredict a branch for most entries. Here, each entry is first
+//! appended to the partition of the table that contains its home bucket. Each partition is then rearranged while it is in the
+//! cache: counting the entries of each home bucket gives every position in advance. The table is the only large allocation,
+//! because the first use of memory takes longer than all of this.
 
 #![allow(
     clippy::arithmetic_side_effects,
     reason = "counts and positions are bounded by the size of the table"
 )]
 
-use super::{SlotIndex, pack_entry};
+use super::{SlotIndex, entry_hash, entry_slot, pack_entry};
 use std::panic::resume_unwind;
 use std::thread;
 
-/// The number of partitions. With ten million entries, each fills 128 KiB of the table.
-pub(crate) const PARTITION_COUNT: usize = 1_024;
-
-/// The number of entries from which a second thread fills half of the table.
+/// The number of partitions. With ten million entries, each is 128 KiB of the table.
+const PARTITION_COUNT: usize = 1_024;
+/// The number of hash bits below those that select a partition.
+const LOW_HASH_BITS: u32 = u32::BITS - PARTITION_COUNT.ilog2();
+/// The entries that are collected for a partition before they are written to it, which saves most TLB misses.
+const STAGED_ENTRIES: usize = 16;
+/// The number of entries from which a second thread arranges half of the table.
 const THREADED_ENTRIES_MIN: usize = 1 << 18;
 
-/// Hashes with their slots.
-type Partition<'a> = &'a [(u32, u32)];
+/// The treatment of an entry whose hash is already in the index.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum RepeatedHashes {
+    /// It is inserted, because the keys are known to be unique.
+    #[default]
+    Insert,
+    /// It is returned to the caller, which compares the keys.
+    Return,
+}
 
-/// Fills consecutive partitions of a table, each of which has `buckets` buckets. Returns the entries that would
-/// run over the end of their partition.
-fn fill_partitions(
-    table: &mut [u64],
-    partitions: &[Partition<'_>],
+/// An index that was built from many entries at once.
+#[derive(Default)]
+pub(crate) struct LoadedIndex {
+    pub(crate) index: SlotIndex,
+    /// The hashes and slots that were left out. The index has each of these hashes.
+    pub(crate) repeated: Vec<(u32, u32)>,
+}
+
+impl LoadedIndex {
+    /// Adds one entry.
+    pub(super) fn add(&mut self, hash: u32, slot: u32, repeated_hashes: RepeatedHashes) {
+        if repeated_hashes == RepeatedHashes::Return && self.index.candidate(hash).is_some() {
+            self.repeated.push((hash, slot));
+        } else {
+            self.index.insert(hash, slot);
+        }
+    }
+}
+
+/// Collects the entries of an index. See the module documentation.
+pub(crate) struct BulkLoader {
+    /// Each partition starts with its entries, in the order in which they were added.
+    index: SlotIndex,
+    /// The buckets of each partition, or zero if the table is too small to have partitions.
     buckets: usize,
+    /// The number of entries in each partition, including the staged ones.
+    lens: Vec<usize>,
+    staged: Vec<[u64; STAGED_ENTRIES]>,
+    /// Entries that did not fit their partition. A large table has none, because hashes are evenly distributed.
+    overflow: Vec<u64>,
+}
+
+/// The entries that arranging some partitions has not placed.
+#[derive(Default)]
+struct UnplacedEntries {
+    repeated: Vec<u64>,
+    /// Those that would run over the end of their partition.
+    spilled: Vec<u64>,
+}
+
+impl BulkLoader {
+    /// Creates a loader for about `count` entries.
+    pub(crate) fn with_capacity(count: usize) -> Self {
+        let index = SlotIndex::with_capacity(count);
+        let buckets =
+            Some(index.entries.len() / PARTITION_COUNT).filter(|buckets| *buckets >= STAGED_ENTRIES);
+        let partitions = buckets.map_or(0, |_| PARTITION_COUNT);
+        let (lens, staged) = (vec![0; partitions], vec![[0; STAGED_ENTRIES]; partitions]);
+        Self { index, buckets: buckets.unwrap_or(0), lens, staged, overflow: Vec::new() }
+    }
+
+    /// Adds hashes with their slots.
+    pub(crate) fn extend(&mut self, entries: impl IntoIterator<Item = (u32, u32)>) {
+        for (hash, slot) in entries {
+            self.push(hash, slot);
+        }
+    }
+
+    #[inline]
+    fn push(&mut self, hash: u32, slot: u32) {
+        let (partition, entry) =
+            (usize::try_from(hash >> LOW_HASH_BITS).unwrap_or(0), pack_entry(hash, slot));
+        let Some(len) = self.lens.get_mut(partition).filter(|len| **len < self.buckets) else {
+            return self.overflow.push(entry);
+        };
+        let staged = &mut self.staged[partition];
+        staged[*len % STAGED_ENTRIES] = entry;
+        *len += 1;
+        if len.is_multiple_of(STAGED_ENTRIES) {
+            let end = partition * self.buckets + *len;
+            self.index.entries[end - STAGED_ENTRIES..end].copy_from_slice(staged);
+        }
+    }
+
+    /// Returns the index, in which slots with the same hash keep their order. One without repeated hashes is shrunk if it got far fewer entries than expected.
+    pub(crate) fn finish(mut self, repeated_hashes: RepeatedHashes) -> LoadedIndex {
+        let UnplacedEntries { repeated, spilled } = self.arrange_table(repeated_hashes);
+        self.index.len = self.lens.iter().sum::<usize>() - repeated.len() - spilled.len();
+        let repeated = repeated.into_iter().map(|entry| (entry_hash(entry), entry_slot(entry))).collect();
+        let mut loaded = LoadedIndex { index: self.index, repeated };
+        for entry in spilled.into_iter().chain(self.overflow) {
+            loaded.add(entry_hash(entry), entry_slot(entry), repeated_hashes);
+        }
+        let bits = SlotIndex::bits_for(loaded.index.len + loaded.repeated.len());
+        if repeated_hashes == RepeatedHashes::Return && bits < loaded.index.bits {
+            loaded.index.extract_matching(&|_| false);
+        }
+        loaded
+    }
+
+    fn arrange_table(&mut self, repeated_hashes: RepeatedHashes) -> UnplacedEntries {
+        if self.buckets == 0 {
+            return UnplacedEntries::default();
+        }
+        let (buckets, shift) = (self.buckets, u32::BITS - self.index.bits);
+        let partitions = self.index.entries.chunks_exact_mut(buckets).zip(&self.lens);
+        for ((partition, len), staged) in partitions.zip(&self.staged) {
+            let count = len % STAGED_ENTRIES;
+            partition[len - count..*len].copy_from_slice(&staged[..count]);
+        }
+        let arrange =
+            |table: &mut [u64], lens: &[usize]| arrange_partitions(table, lens, shift, repeated_hashes);
+        if self.lens.iter().sum::<usize>() < THREADED_ENTRIES_MIN {
+            return arrange(&mut self.index.entries, &self.lens);
+        }
+        let (lower, upper) = self.index.entries.split_at_mut(buckets * PARTITION_COUNT / 2);
+        let (lower_lens, upper_lens) = self.lens.split_at(PARTITION_COUNT / 2);
+        thread::scope(|scope| {
+            let upper = scope.spawn(|| arrange(upper, upper_lens));
+            let mut unplaced = arrange(lower, lower_lens);
+            let upper = upper.join().unwrap_or_else(|panic| resume_unwind(panic));
+            unplaced.repeated.extend(upper.repeated);
+            unplaced.spilled.extend(upper.spilled);
+            unplaced
+        })
+    }
+}
+
+/// Moves the entries of consecutive partitions to their buckets. A hash shifted right by `shift` is its home bucket.
+fn arrange_partitions(
+    table: &mut [u64],
+    lens: &[usize],
     shift: u32,
-) -> Vec<(u32, u32)> {
-    let home = |hash: u32| usize::try_from(hash >> shift).unwrap_or(0) & (buckets - 1);
-    let (mut positions, mut spilled) = (vec![0_u32; buckets], Vec::new());
-    for (table, entries) in table.chunks_exact_mut(buckets).zip(partitions) {
+    repeated_hashes: RepeatedHashes,
+) -> UnplacedEntries {
+    let buckets = table.len() / lens.len();
+    let home = |entry: u64| usize::try_from(entry_hash(entry) >> shift).unwrap_or(0) & (buckets - 1);
+    let (mut positions, mut entries, mut seen) = (vec![0_u32; buckets], Vec::new(), Vec::new());
+    let mut unplaced = UnplacedEntries::default();
+    for (partition, len) in table.chunks_exact_mut(buckets).zip(lens) {
+        entries.clear();
+        entries.extend_from_slice(&partition[..*len]);
+        partition[..*len].fill(0);
+        if repeated_hashes == RepeatedHashes::Return {
+            move_repeated_hashes(&mut entries, &mut seen, &mut unplaced.repeated);
+        }
         positions.fill(0);
-        for (hash, _) in *entries {
-            positions[home(*hash)] += 1;
+        for entry in &entries {
+            positions[home(*entry)] += 1;
         }
         let mut first_free = 0;
         for (position, bucket) in positions.iter_mut().zip(0..) {
             let start = u32::max(first_free, bucket);
             (first_free, *position) = (start + *position, start);
         }
-        for &(hash, slot) in *entries {
-            let position = &mut positions[home(hash)];
-            match table.get_mut(usize::try_from(*position).unwrap_or(usize::MAX)) {
-                Some(bucket) => *bucket = pack_entry(hash, slot),
-                None => spilled.push((hash, slot)),
+        for &entry in &entries {
+            let position = &mut positions[home(entry)];
+            match partition.get_mut(usize::try_from(*position).unwrap_or(usize::MAX)) {
+                Some(bucket) => *bucket = entry,
+                None => unplaced.spilled.push(entry),
             }
             *position += 1;
         }
     }
-    spilled
+    unplaced
 }
 
-impl SlotIndex {
-    /// Creates an index of the entries in [`PARTITION_COUNT`] partitions, which are numbered by the top bits of the
-    /// hash. Slots with the same hash are found in the order in which they are listed.
-    pub(crate) fn from_partitions(partitions: &[Partition<'_>]) -> Self {
-        assert!(partitions.len() == PARTITION_COUNT, "every partition is listed");
-        let count = partitions.iter().map(|entries| entries.len()).sum();
-        let mut index = Self::with_capacity(count);
-        let (buckets, shift) = (index.entries.len() / PARTITION_COUNT, u32::BITS - index.bits);
-        let spilled = if buckets == 0 {
-            partitions.concat()
-        } else if count < THREADED_ENTRIES_MIN {
-            fill_partitions(&mut index.entries, partitions, buckets, shift)
-        } else {
-            let (lower, upper) = index.entries.split_at_mut(buckets * PARTITION_COUNT / 2);
-            thread::scope(|scope| {
-                let upper = scope
-                    .spawn(|| fill_partitions(upper, &partitions[PARTITION_COUNT / 2..], buckets, shift));
-                let lower = fill_partitions(lower, partitions, buckets, shift);
-                [lower, upper.join().unwrap_or_else(|panic| resume_unwind(panic))].concat()
-            })
-        };
-        index.len = count - spilled.len();
-        for (hash, slot) in spilled {
-            index.insert(hash, slot);
+/// Moves the entries of one partition whose hash an earlier one has. `seen` is a bitmap that is all zeros between calls.
+fn move_repeated_hashes(entries: &mut Vec<u64>, seen: &mut Vec<u64>, repeated: &mut Vec<u64>) {
+    seen.resize((1 << LOW_HASH_BITS) / 64, 0);
+    let word = |entry: u64| usize::try_from(entry_hash(entry) % (1 << LOW_HASH_BITS) / 64).unwrap_or(0);
+    entries.retain(|entry| {
+        let (word, bit) = (&mut seen[word(*entry)], 1 << (entry_hash(*entry) % 64));
+        let is_first = *word & bit == 0;
+        *word |= bit;
+        if !is_first {
+            repeated.push(*entry);
         }
-        index
+        is_first
+    });
+    for entry in entries {
+        seen[word(*entry)] = 0;
     }
 }
 
@@ -97,26 +223,44 @@ mod tests {
         slots
     }
 
+    /// Loads the hashes, with their positions as slots, into a table for `capacity` entries.
+    fn load(hashes: &[u32], capacity: usize, repeated_hashes: RepeatedHashes) -> LoadedIndex {
+        let mut loader = BulkLoader::with_capacity(capacity);
+        (0..).zip(hashes).for_each(|(slot, hash)| loader.push(*hash, slot));
+        loader.finish(repeated_hashes)
+    }
+
+    /// Many hashes are at the end of a partition or of the table, and many are equal.
+    fn hashes() -> impl Strategy<Value = Vec<u32>> {
+        vec(prop_oneof![4 => any::<u32>(), 1 => (0..4_u32).prop_map(|n| u32::MAX - (n << 24))], 0..1_500)
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(48))]
 
-        /// Many hashes are at the end of a partition or of the table, and many are equal.
         #[test]
-        fn every_entry_is_found_and_can_be_removed(
-            hashes in vec(prop_oneof![4 => any::<u32>(), 1 => (0..4_u32).prop_map(|n| u32::MAX - (n << 24))], 0..1_500),
-        ) {
-            let mut partitions = vec![Vec::new(); PARTITION_COUNT];
-            for (slot, hash) in (0..).zip(&hashes) {
-                partitions[usize::try_from(hash >> (u32::BITS - PARTITION_COUNT.ilog2())).unwrap()].push((*hash, slot));
-            }
-            let mut index = SlotIndex::from_partitions(&partitions.iter().map(Vec::as_slice).collect::<Vec<_>>());
-            prop_assert_eq!(index.len(), hashes.len());
+        fn every_entry_is_found_and_can_be_removed(hashes in hashes(), spare in 0..60_000_usize) {
+            let LoadedIndex { mut index, repeated } = load(&hashes, hashes.len() + spare, RepeatedHashes::Insert);
+            prop_assert_eq!((index.len(), repeated.len()), (hashes.len(), 0));
             for (slot, hash) in (0..).zip(&hashes) {
                 let remaining = (0..).zip(&hashes).filter(|(other, same)| *same == hash && *other >= slot);
                 prop_assert_eq!(slots_with_hash(&index, *hash), remaining.map(|(slot, _)| slot).collect::<Vec<u32>>());
                 index.remove(*hash, slot);
             }
             prop_assert!(index.is_empty());
+        }
+
+        #[test]
+        fn only_the_first_slot_of_a_hash_is_indexed_on_request(hashes in hashes(), capacity in 0..60_000_usize) {
+            let LoadedIndex { index, repeated } = load(&hashes, capacity, RepeatedHashes::Return);
+            prop_assert_eq!(index.len() + repeated.len(), hashes.len());
+            prop_assert!(index.bits <= SlotIndex::bits_for(hashes.len()) + 1);
+            for hash in &hashes {
+                let added: Vec<u32> = (0..).zip(&hashes).filter(|(_, same)| *same == hash).map(|(slot, _)| slot).collect();
+                let returned = repeated.iter().filter(|(same, _)| same == hash).map(|(_, slot)| *slot);
+                prop_assert_eq!(slots_with_hash(&index, *hash), &added[..1]);
+                prop_assert_eq!(returned.collect::<Vec<u32>>(), &added[1..]);
+            }
         }
     }
 }

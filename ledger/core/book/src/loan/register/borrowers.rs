@@ -6,8 +6,7 @@
 
 use super::LoanSlot;
 use crate::quantity::AccountId;
-use crate::restored_index::RestoredIndex;
-use crate::slots::{SlotIndex, hash_of};
+use crate::slots::{BulkLoader, LoadedIndex, RepeatedHashes, SlotIndex, StoredIndex, hash_of};
 
 const END_OF_LIST: LoanSlot = LoanSlot::MAX;
 
@@ -70,7 +69,7 @@ impl OpenLoansByBorrower {
     /// Rebuilds the lists from an index of the open loans by the hash of their customer. Also returns the loans that
     /// are not their borrower's first.
     pub(crate) fn restore(
-        RestoredIndex { index, repeated }: RestoredIndex,
+        LoadedIndex { index, repeated }: LoadedIndex,
         borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
     ) -> (Self, Vec<LoanSlot>) {
         let mut borrowers = Self { first: index, next: SlotIndex::default() };
@@ -78,6 +77,16 @@ impl OpenLoansByBorrower {
             repeated.into_iter().filter(|(hash, slot)| !borrowers.add_hashed(*hash, *slot, &borrower_of));
         let additional = additional.map(|(_, slot)| slot).collect();
         (borrowers, additional)
+    }
+
+    /// Returns an index of all open loans by the hash of their customer, such as [`Self::restore`] takes.
+    pub(crate) fn to_stored(&self) -> StoredIndex<'static> {
+        let mut loader = BulkLoader::with_capacity(self.first.len().saturating_add(self.next.len()));
+        for (hash, first) in self.first.hashes_and_slots() {
+            let next = |slot: &LoanSlot| Some(self.next(*slot)).filter(|next| *next != END_OF_LIST);
+            loader.extend(core::iter::successors(Some(first), next).map(|slot| (hash, slot)));
+        }
+        loader.finish(RepeatedHashes::Return).into_stored()
     }
 
     /// Shrinks the index to fit the remaining borrowers.
@@ -153,8 +162,7 @@ impl OpenLoansByBorrower {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    use crate::restored_index::{RepeatedHashes, RestoreIndexBuilder};
+    use crate::restored_index::RestoreIndexBuilder;
 
     fn restore_loans(
         count: u32,
@@ -171,6 +179,13 @@ mod tests {
         let (mut borrowers, additional) = restore_loans(5, borrower_of);
         assert_eq!(additional, [2, 3, 4]);
         assert!(borrowers.open_loan_slots(borrower_of(1), borrower_of).eq([1, 3]));
+        let stored = borrowers.to_stored();
+        let indexed = stored.buckets.iter().filter(|bucket| **bucket != 0).count();
+        assert_eq!(
+            (indexed, stored.repeated.len()),
+            (1, 4),
+            "every loan is stored, and one for each hash is indexed"
+        );
         assert!(!borrowers.remove(1, borrower_of) && borrowers.remove(3, borrower_of));
         assert!(borrowers.open_loan_slots(borrower_of(0), borrower_of).eq([0, 4, 2]));
     }

@@ -94,6 +94,11 @@ impl LoanEventStore {
         Self { table, blobs, index, packed_index: PackedIndex::default(), highest }
     }
 
+    /// Returns the index of the ids that are neither packed nor retired.
+    pub(crate) fn id_index(&self) -> &SlotIndex {
+        &self.index
+    }
+
     /// Returns the slot of a command.
     pub(crate) fn find_slot(&self, id: EventId) -> Option<EventSlot> {
         let stored = || self.table.ids[usize::from(is_bank_id(id))].find_slots(id).first().copied();

@@ -61,6 +61,8 @@ pub(crate) struct LoanRegister {
     pub(crate) expanded: BTreeMap<LoanSlot, Loan>,
     /// Unsettled loans by borrower. See [`unsettled`].
     unsettled: BTreeSet<(u128, LoanSlot)>,
+    /// The loan that day-end is processing, which is found without the index.
+    pub(crate) current_slot: Option<LoanSlot>,
     index: SlotIndex,
     packed_index: PackedIndex,
 }
@@ -76,6 +78,7 @@ impl Default for LoanRegister {
             borrowers: OpenLoansByBorrower::default(),
             expanded: BTreeMap::new(),
             unsettled: BTreeSet::new(),
+            current_slot: None,
             index: SlotIndex::with_capacity(0),
             packed_index: PackedIndex::default(),
         }
@@ -125,9 +128,15 @@ impl LoanRegister {
         let is_match = |record: &LoanRecord| record.id == id && record.has_moved_away() == has_moved_away;
         let hash = hash_of(id);
         let is_match_at = |slot| is_match(&self.records.read(to_usize(slot)));
-        let found = self.index.find(hash, |slot| is_match(&self.record(slot)));
+        let current = self.current_slot.filter(|slot| is_match(&self.record(*slot)));
+        let found = current.or_else(|| self.index.find(hash, |slot| is_match(&self.record(slot))));
         let found = found.or_else(|| self.packed_index.find(hash, is_match_at));
         found.or_else(|| self.stored_slots_of(id).find(|slot| is_match_at(*slot)))
+    }
+
+    /// Returns the index of the ids that are neither packed nor retired.
+    pub(crate) fn id_index(&self) -> &SlotIndex {
+        &self.index
     }
 
     /// Prefetches the index entry in a loan's home bucket.

@@ -5,8 +5,8 @@ use super::borrowers::{BorrowerKey, OpenLoansByBorrower, customer_id_of};
 use super::record::{EventSlot, LoanRecord};
 use super::{InternedLoanAgreements, LoanSlot, to_usize};
 use crate::quantity::AccountId;
-use crate::restored_index::{RepeatedHashes, RestoreIndexBuilder};
-use crate::slots::hash_of;
+use crate::restored_index::RestoreIndexBuilder;
+use crate::slots::{RepeatedHashes, hash_of};
 use std::collections::BTreeMap;
 
 /// The loans of one agreement.
@@ -22,7 +22,7 @@ pub(super) struct RestoredLoans {
     /// The hash of each account's customer, by slot.
     customer_hashes: Vec<u32>,
     /// The loans with outstanding principal, by customer.
-    borrowers: RestoreIndexBuilder,
+    pub(super) borrowers: RestoreIndexBuilder,
     expanded: Vec<LoanSlot>,
     /// By agreement number.
     agreements: Vec<AgreementLoanSummary>,

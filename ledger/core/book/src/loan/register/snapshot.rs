@@ -21,11 +21,12 @@ use crate::error::RestoreError;
 use crate::loan::record::Loan;
 use crate::pages::{AnyTieredTable, LoadedPage};
 use crate::quantity::{AccountId, Timestamp};
-use crate::restored_index::RestoreIndexBuilder;
+use crate::restored_index::{IdIndexKind, RestoreIndexBuilder, StoredIndexSource};
 use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
 use fen_terms::{Clock, Day, TickRate};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The number of records in each of the register's tables.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -88,6 +89,13 @@ impl LoanTables {
             (RestoreIndexBuilder::for_id_count(loans), RestoredLoans::for_loan_count(loans));
         self.event_ids =
             RestoreIndexBuilder::for_id_count(self.counts.events.saturating_sub(count(self.events.indexed)));
+    }
+
+    /// Starts from stored indexes.
+    pub(crate) fn use_stored_indexes(&mut self, source: &Arc<dyn StoredIndexSource>) {
+        self.ids.use_stored_index(source, IdIndexKind::Loans);
+        self.event_ids.use_stored_index(source, IdIndexKind::LoanEvents);
+        self.summary.borrowers.use_stored_index(source, IdIndexKind::Borrowers);
     }
 
     /// Notes the owners of the next accounts, which precede the loans in a checkpoint.
