@@ -229,7 +229,7 @@ impl Book {
                 }
             }
         });
-        self.day_end_item = None;
+        (self.day_end_item, self.loans.register.current_slot) = (None, None);
         for (product, change) in changes {
             self.post_product_total(product, &change, day, timestamp, prefetch);
         }
@@ -245,6 +245,7 @@ impl Book {
         changes: &mut BTreeMap<ProductId, Position>,
     ) {
         self.day_end_item = Some(DayEndItem::Loan(slot).into());
+        self.loans.register.current_slot = Some(slot);
         #[cfg(feature = "fault-injection")]
         crate::fault_injection::fail_loan_if_injected(self.loans.register.record(slot).id);
         if self.reprice_or_requeue(slot, day, timestamp, prefetch) {

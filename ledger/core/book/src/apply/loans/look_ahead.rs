@@ -68,9 +68,7 @@ impl Book {
         }
         for (slot, _) in ahead(2).filter(|(_, known)| !known.is_some_and(PrecalculatedLoan::collects_nothing))
         {
-            let record = register.record(slot);
-            self.accounts.prefetch(record.account);
-            register.prefetch_index_entry(hash_of(record.id));
+            self.accounts.prefetch(register.record(slot).account);
         }
     }
 
