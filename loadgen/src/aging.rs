@@ -7,7 +7,10 @@
 //! 1. Without a restart, which would hide growth, to measure memory, throughput, CPU and disk.
 //! 2. With restarts at the end of each year, which are timed, and after which the portfolio is counted.
 //!
-//! **Invariant.** A report is verified only if every operation was accepted, both ledgers pass their audit and have
+//! A machine's speed can change between two years by more than the ledger's. After its last year, the first ledger therefore
+//! runs one more, taking turns with a new ledger that is in its second year.
+//!
+//! **Invariant.** A report is verified only if every operation was accepted, all ledgers pass their audit, the first two have
 //! the same portfolio, and the first loan is still known.
 
 mod bank;
@@ -23,13 +26,17 @@ use crate::run_dir::RunDir;
 use bank::{AgingBank, DAYS_PER_YEAR};
 use fen_ledger::{Ledger, Options};
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Memory is the mean of samples over this many days at the end of a year, which span several checkpoints.
 const SAMPLED_DAYS: u64 = 60;
 
 /// A single restart varies by a third, so the restart time is the median of this many.
 const RESTARTS_PER_YEAR: usize = 5;
+
+/// The days that one ledger runs before it is the other's turn. They span two checkpoints, so that little background work
+/// falls into the other's time.
+const DAYS_PER_TURN: u64 = 30;
 
 /// The parameters of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -85,7 +92,13 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
     for year in 1..=plan.years {
         report.years.push(AgingYear { year, ..measure_year(&mut bank, &ledger, &path, progress)? });
     }
-    let portfolio = bank.verify(&ledger)?;
+    let portfolio = ledger.portfolio()?;
+    if plan.years > 2 {
+        let path = directory.path().join("young");
+        report.paired_throughput_ratio =
+            Some(compare_with_second_year(plan, (&mut bank, &ledger), &path, progress)?);
+    }
+    bank.verify(&ledger)?;
     report.problems = bank.problems;
     drop(ledger);
 
@@ -120,8 +133,43 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
     report.verified = report.problems.is_empty();
     if !report.verified {
         report.years.clear();
+        report.paired_throughput_ratio = None;
     }
     Ok(report)
+}
+
+/// Runs the old bank's next year and a new bank's second year in turns. Returns the ratio of their throughputs.
+fn compare_with_second_year(
+    plan: &AgingPlan,
+    (old_bank, old_ledger): (&mut AgingBank, &Ledger),
+    path: &Path,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<f64> {
+    let turns = DAYS_PER_YEAR / DAYS_PER_TURN;
+    progress.step("days in turns with a new ledger", DAYS_PER_YEAR + 2 * turns * DAYS_PER_TURN);
+    let run_days = |bank: &mut AgingBank, ledger: &Ledger, days: u64| -> LoadResult<(u64, Duration)> {
+        let started = Instant::now();
+        let operations = (0..days).map(|_| bank.run_day(ledger)).sum::<LoadResult<u64>>()?;
+        progress.done(days);
+        Ok((operations, started.elapsed()))
+    };
+    let (mut new_bank, new_ledger) = (AgingBank::new(plan), plan.open(path)?);
+    new_bank.open_accounts(&new_ledger)?;
+    run_days(&mut new_bank, &new_ledger, DAYS_PER_YEAR)?;
+    let mut totals = [(0, Duration::ZERO); 2];
+    for _ in 0..turns {
+        let turn = [
+            run_days(old_bank, old_ledger, DAYS_PER_TURN)?,
+            run_days(&mut new_bank, &new_ledger, DAYS_PER_TURN)?,
+        ];
+        for (total, (operations, time)) in totals.iter_mut().zip(turn) {
+            *total = (total.0 + operations, total.1 + time);
+        }
+    }
+    new_bank.verify(&new_ledger)?;
+    old_bank.problems.append(&mut new_bank.problems);
+    let [old, new] = totals.map(|(operations, time)| ratio_or_zero(to_f64(operations), time.as_secs_f64()));
+    Ok(ratio_or_zero(old, new))
 }
 
 fn measure_year(

@@ -51,6 +51,10 @@ pub struct AgingReport {
     pub resident_bytes_without_loans: u64,
     /// The years, in order.
     pub years: Vec<AgingYear>,
+    /// The throughput of the year after the last, divided by that of a second year that ran in turns with it. `None` for a
+    /// run of less than three years.
+    #[serde(default)]
+    pub paired_throughput_ratio: Option<f64>,
 }
 
 impl AgingReport {
@@ -117,7 +121,11 @@ impl fmt::Display for AgingReport {
                 change(|year| year.restart_ms),
             )?;
         }
-        writeln!(f, "Verified: both ledgers hold exactly what was acknowledged.")
+        if let Some(ratio) = self.paired_throughput_ratio {
+            let (year, change) = (self.years.len() + 1, (ratio - 1.0) * 100.0);
+            writeln!(f, "Year {year} in turns with year 2 of a new ledger: throughput {change:+.1} %")?;
+        }
+        writeln!(f, "Verified: all ledgers hold exactly what was acknowledged.")
     }
 }
 
