@@ -84,6 +84,7 @@ pub(crate) const OVERLOAD_RETRY_DELAY_MS: u64 = 20;
 pub struct Gateway {
     context: Arc<NodeContext>,
     locations: location_cache::LocationCache,
+    merger: submit::TransferMerger,
 }
 
 /// The context of one call: its deadline, and which replicas may serve its reads.
@@ -157,7 +158,11 @@ impl CallContext {
 impl Gateway {
     /// Creates the gateway for the node with this context.
     pub fn new(context: Arc<NodeContext>) -> Self {
-        Self { context, locations: location_cache::LocationCache::default() }
+        Self {
+            context,
+            locations: location_cache::LocationCache::default(),
+            merger: submit::TransferMerger::default(),
+        }
     }
 
     /// Returns the context shared by the node's listeners.

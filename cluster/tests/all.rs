@@ -13,6 +13,7 @@ mod customers;
 mod failure_isolation;
 mod id_homes;
 mod layers;
+mod request_merging;
 mod shard_split;
 mod sharding;
 mod sources;

@@ -1,4 +1,4 @@
-//! Merges concurrent small calls of one client into one request.
+//! Merges concurrent small calls into one request: those of one client, or those of a node's connections.
 //!
 //! A request costs tens of microseconds on each side, whatever its size. A call that finds no request in
 //! flight is sent at once. Otherwise it is queued, and the next request takes the whole queue, after a short
@@ -14,7 +14,6 @@
 //! `cluster/clients/conformance` tests these against a cluster.
 
 use crate::batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
-use crate::error::ClientError;
 use crate::records::PackedResult;
 use fen_book::{EVENTS_MAX, Transfer, TransferFlags};
 use std::collections::VecDeque;
@@ -24,7 +23,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 /// Maximum number of events in a call that can be merged.
-const BATCHED_EVENTS_MAX: usize = 256;
+pub const BATCHED_EVENTS_MAX: usize = 256;
 /// How long the queue waits for the request in flight.
 const QUEUE_DELAY_MAX: Duration = Duration::from_millis(50);
 /// How long merging stays off after a merged request has failed.
@@ -32,40 +31,35 @@ const MERGE_PAUSE: Duration = Duration::from_secs(5);
 
 /// The results of a request.
 #[derive(PartialEq, Eq, Debug)]
-pub(crate) struct SubmissionResults {
-    pub(crate) results: Vec<PackedResult>,
+pub struct SubmissionResults {
+    /// One result for each event.
+    pub results: Vec<PackedResult>,
     /// Whether an earlier attempt, by the client or by the node, may have applied the events.
-    pub(crate) was_retried: bool,
+    pub was_retried: bool,
 }
 
-/// The part of a client that sends transfers.
-pub(crate) trait BatchSender: Clone + Send + Sync + 'static {
-    /// The client's queue.
+/// Sends merged transfers.
+pub trait BatchSender: Clone + Send + Sync + 'static {
+    /// Returns the queue.
     fn batcher(&self) -> &Batcher;
-
-    /// Sends the events of one call, with retries until the timeout that began at `started`.
-    fn send_alone(
-        &self,
-        transfers: &[Transfer],
-        started: Instant,
-    ) -> impl Future<Output = Result<SubmissionResults, ClientError>> + Send;
 
     /// Makes one attempt to send the events of several calls.
     fn send_merged(&self, transfers: &[Transfer]) -> impl Future<Output = MergedAttempt> + Send;
 }
 
 /// The outcome of [`BatchSender::send_merged`].
-pub(crate) enum MergedAttempt {
+pub enum MergedAttempt {
+    /// Every event has a result.
     Succeeded(SubmissionResults),
     /// The events may have been applied.
     Failed,
-    /// The node does not accept merged requests; nothing was sent.
+    /// No event was applied, for example because the node does not accept merged requests.
     NotSent,
 }
 
-/// The calls of a client that have not been sent yet.
+/// The calls that have not been sent yet.
 #[derive(Default)]
-pub(crate) struct Batcher {
+pub struct Batcher {
     queue: Mutex<CallQueue>,
     /// Notified when the queue has as many calls as the next request expects.
     complete: Notify,
@@ -85,14 +79,31 @@ struct QueuedCall {
     dispatch: oneshot::Sender<DispatchOutcome>,
 }
 
-/// The outcome of dispatching a queued call.
-enum DispatchOutcome {
-    /// It was part of a merged request.
+/// The outcome of [`dispatch`].
+pub enum DispatchOutcome {
+    /// The call was part of a merged request.
     Merged(SubmissionResults),
-    /// It was the only call. The caller sends it, and the queue waits until the sender is dropped.
-    Only(oneshot::Sender<()>),
+    /// It was the only call. The caller sends it, and passes the guard to [`Batcher::record_response`] if that succeeds.
+    Only(InFlightGuard),
     /// The caller sends it alone.
-    Unmerged { was_sent: bool },
+    Unmerged {
+        /// Whether a merged request may have applied its events.
+        was_sent: bool,
+    },
+}
+
+/// The queue waits for a call that was sent alone until this is dropped.
+pub struct InFlightGuard(#[expect(dead_code, reason = "dropping it is the signal")] oneshot::Sender<()>);
+
+impl DispatchOutcome {
+    /// Returns whether an attempt before the one that produces the call's results may have applied its events.
+    pub fn is_retry(&self) -> bool {
+        match self {
+            Self::Merged(submitted) => submitted.was_retried,
+            Self::Only(_) => false,
+            Self::Unmerged { was_sent } => *was_sent,
+        }
+    }
 }
 
 impl QueuedCall {
@@ -130,6 +141,12 @@ impl Batcher {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Records that a call which was sent alone has its response, and lets the next request start.
+    pub fn record_response(&self, in_flight: InFlightGuard) {
+        self.lock_queue().update_expected();
+        drop(in_flight);
+    }
+
     fn is_paused(&self) -> bool {
         self.lock_queue().paused_until.is_some_and(|until| Instant::now() < until)
     }
@@ -142,28 +159,13 @@ fn can_batch(transfers: &[Transfer]) -> bool {
     transfers.len() <= BATCHED_EVENTS_MAX && !leaves_open && !transfers.iter().any(is_imported)
 }
 
-/// Sends one call, merged with concurrent ones if that cannot change its result.
-pub(crate) async fn submit(
-    client: &impl BatchSender,
-    transfers: &[Transfer],
-) -> Result<SubmissionResults, ClientError> {
-    let started = Instant::now();
-    let dispatch = if can_batch(transfers) && !client.batcher().is_paused() {
-        enqueue(client, transfers).await.unwrap_or(DispatchOutcome::Unmerged { was_sent: true })
+/// Sends one call together with concurrent ones if that cannot change its result, or else leaves it to the caller.
+pub async fn dispatch(sender: &impl BatchSender, transfers: &[Transfer]) -> DispatchOutcome {
+    if can_batch(transfers) && !sender.batcher().is_paused() {
+        enqueue(sender, transfers).await.unwrap_or(DispatchOutcome::Unmerged { was_sent: true })
     } else {
         DispatchOutcome::Unmerged { was_sent: false }
-    };
-    let (in_flight, was_sent) = match dispatch {
-        DispatchOutcome::Merged(submitted) => return Ok(submitted),
-        DispatchOutcome::Only(in_flight) => (Some(in_flight), false),
-        DispatchOutcome::Unmerged { was_sent } => (None, was_sent),
-    };
-    // Boxed, because the retry loop's future is large and would be part of every caller's.
-    let submitted = Box::pin(client.send_alone(transfers, started)).await?;
-    if in_flight.is_some() {
-        client.batcher().lock_queue().update_expected();
     }
-    Ok(SubmissionResults { was_retried: submitted.was_retried || was_sent, ..submitted })
 }
 
 fn enqueue(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::Receiver<DispatchOutcome> {
@@ -205,7 +207,7 @@ async fn run_batcher(client: impl BatchSender) {
         };
         let (in_flight, finished) = oneshot::channel();
         if calls.len() == 1 {
-            calls.remove(0).finish(DispatchOutcome::Only(in_flight));
+            calls.remove(0).finish(DispatchOutcome::Only(InFlightGuard(in_flight)));
         } else {
             let client = client.clone();
             tokio::spawn(async move {

@@ -7,7 +7,8 @@
 mod access;
 mod backup;
 pub mod batches;
-mod batching;
+#[doc(hidden)]
+pub mod batching;
 mod batching_delay;
 mod calls;
 mod client;

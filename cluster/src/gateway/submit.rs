@@ -1,6 +1,9 @@
 //! Command submission: splits a command by shard, forwards each part to its leader and merges the responses.
 
 mod chain_ends;
+mod merging;
+
+pub(super) use merging::TransferMerger;
 
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::directory::batch_split::{self, BatchPartsByShard, UnroutedTransfers};
@@ -9,7 +12,7 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
 use crate::node::access::record_rejection;
-use crate::peer_request::{self, PeerRequest};
+use crate::peer_request;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use bytes::Bytes;
@@ -108,8 +111,8 @@ impl Gateway {
         body: Bytes,
         call: &CallContext,
     ) -> Result<(Bytes, NodeId), ServeError> {
-        let request = PeerRequest::Submit(PackedCommand { kind: kind_number, body });
-        let response = self.context.router.request_from_leader(group, &request, call.deadline).await;
+        let command = PackedCommand { kind: kind_number, body };
+        let response = self.merger.submit(&self.context.router, group, command, call.deadline).await;
         record_possible_execution(&response);
         let response = response.inspect_err(record_rejection)?;
         call.record_leader(response.leader);
@@ -126,7 +129,8 @@ impl Gateway {
         self.authorise_parts(kind_number, bodies, call).await?;
         let mut tasks = Vec::new();
         for (group, part) in parts {
-            let (router, deadline) = (self.context.router.clone(), call.deadline);
+            let (router, merger, deadline) =
+                (self.context.router.clone(), self.merger.clone(), call.deadline);
             let records = part.records.freeze();
             let caller = Caller::current();
             let work = async move {
@@ -134,8 +138,8 @@ impl Gateway {
                     return cross_shard_transfers::submit_cross_shard(&router, group, records, deadline)
                         .await;
                 }
-                let request = PeerRequest::Submit(PackedCommand { kind: kind_number, body: records });
-                Ok(router.request_from_leader(group, &request, deadline).await?.bytes)
+                let command = PackedCommand { kind: kind_number, body: records };
+                Ok(merger.submit(&router, group, command, deadline).await?.bytes)
             };
             let task = tokio::spawn(async move {
                 match caller {

@@ -67,7 +67,7 @@ pub(crate) struct Caller {
 }
 
 /// A caller's identity as recorded in the ledger's log.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct LoggedIdentity {
     /// The caller's name, and the approver's if there is one.
     name: Arc<str>,

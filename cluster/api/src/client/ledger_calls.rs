@@ -1,7 +1,7 @@
 //! Client calls for accounts and transfers, and the sending of merged batches.
 
 use super::{Client, call};
-use crate::batching::{self, BatchSender, Batcher, MergedAttempt, SubmissionResults};
+use crate::batching::{self, BatchSender, Batcher, DispatchOutcome, MergedAttempt, SubmissionResults};
 use crate::error::ClientError;
 use crate::records::{self, PackedResult};
 use crate::services::new_ledger_client;
@@ -48,7 +48,7 @@ impl Client {
         &self,
         transfers: &[Transfer],
     ) -> Result<Vec<Outcome<CreateTransferStatus>>, ClientError> {
-        let submitted = batching::submit(self, transfers).await?;
+        let submitted = self.submit_with_merging(transfers).await?;
         let mut outcomes =
             unpack_outcomes(submitted.results, transfers.len(), CreateTransferStatus::from_number)?;
         if submitted.was_retried {
@@ -59,6 +59,23 @@ impl Client {
             Box::pin(retried_chains::correct_retried_outcomes(transfers, &mut outcomes, look_up)).await;
         }
         Ok(outcomes)
+    }
+
+    /// Sends one call, merged with concurrent ones if that cannot change its result.
+    async fn submit_with_merging(&self, transfers: &[Transfer]) -> Result<SubmissionResults, ClientError> {
+        let started = Instant::now();
+        let (in_flight, was_sent) = match batching::dispatch(self, transfers).await {
+            DispatchOutcome::Merged(submitted) => return Ok(submitted),
+            DispatchOutcome::Only(in_flight) => (Some(in_flight), false),
+            DispatchOutcome::Unmerged { was_sent } => (None, was_sent),
+        };
+        // Boxed, because the retry loop's future is large and would be part of every caller's.
+        let packed = records::pack_transfers(transfers);
+        let submitted = Box::pin(self.submit_since(started, wire::RecordKind::Transfers, packed)).await?;
+        if let Some(in_flight) = in_flight {
+            self.batcher().record_response(in_flight);
+        }
+        Ok(SubmissionResults { was_retried: submitted.was_retried || was_sent, ..submitted })
     }
 
     /// Sends packed records, at most 8,189.
@@ -164,14 +181,6 @@ impl Client {
 impl BatchSender for Client {
     fn batcher(&self) -> &Batcher {
         &self.shared.batcher
-    }
-
-    async fn send_alone(
-        &self,
-        transfers: &[Transfer],
-        started: Instant,
-    ) -> Result<SubmissionResults, ClientError> {
-        self.submit_since(started, wire::RecordKind::Transfers, records::pack_transfers(transfers)).await
     }
 
     async fn send_merged(&self, transfers: &[Transfer]) -> MergedAttempt {

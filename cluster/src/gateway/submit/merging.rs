@@ -1,0 +1,156 @@
+//! Merges small batches of transfers from different connections into one command for a shard.
+//!
+//! A command has a fixed cost on every replica, and its hand-over between the client threads and Raft wakes a thread in
+//! each direction. The queue and its guarantees are those of the client library ([`fen_api::batching`]): after any
+//! failure of a merged command, each request sends its own events.
+//!
+//! **Invariant.** Requests are authorised before they are merged, and only those with the same identity in the log share a
+//! command. The shard therefore checks and records each transfer as if it had been sent alone.
+
+use crate::entry_batch::PackedCommand;
+use crate::error::ServeError;
+use crate::gateway::access::may_merge_calls;
+use crate::node::router::{RoutedResponse, ShardRouter};
+use crate::peer_request::PeerRequest;
+use crate::shard::caller::{Caller, LoggedIdentity};
+use crate::shard::cross_shard_transfer::steps::copy_unaligned_records;
+use crate::shard::kind;
+use bytes::BytesMut;
+use fen_api::batching::{self, BatchSender, Batcher, DispatchOutcome, MergedAttempt, SubmissionResults};
+use fen_api::records::{self, RECORD_BYTES, RESULT_BYTES};
+use fen_book::Transfer;
+use fen_net::NodeId;
+use fen_raft::GroupId;
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The timeout of a merged command. Its requests then continue alone, until their own deadlines.
+const MERGED_COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
+/// The number of queues at which idle ones are removed.
+const QUEUES_MAX: usize = 1_024;
+
+/// The shard and the logged identity that the requests of one queue share.
+type QueueKey = (GroupId, Option<LoggedIdentity>);
+
+/// The node's queues of small batches. Clones share state.
+#[derive(Clone, Default)]
+pub(in crate::gateway) struct TransferMerger(Arc<Mutex<HashMap<QueueKey, MergeQueue>>>);
+
+#[derive(Clone)]
+struct MergeQueue(Arc<MergeQueueState>);
+
+struct MergeQueueState {
+    router: ShardRouter,
+    key: QueueKey,
+    batcher: Batcher,
+    /// The node that executed the last merged command.
+    leader: AtomicU64,
+}
+
+impl TransferMerger {
+    /// Sends the current caller's command to a shard's leader, merged with others if that cannot change its result.
+    pub(super) async fn submit(
+        &self,
+        router: &ShardRouter,
+        group: GroupId,
+        command: PackedCommand,
+        deadline: Instant,
+    ) -> Result<RoutedResponse, ServeError> {
+        let mut in_flight = None;
+        if let Some((transfers, identity)) = mergeable_transfers(router, &command) {
+            let queue = self.queue(router, (group, identity));
+            let dispatch = tokio::time::timeout_at(deadline, batching::dispatch(&queue, &transfers)).await;
+            let timeout =
+                |_| ServeError::Unavailable("the request timed out".to_owned()).attribute_to_shard(group);
+            let dispatch = dispatch.map_err(timeout)?;
+            if dispatch.is_retry() {
+                Caller::record_retry();
+            }
+            match dispatch {
+                DispatchOutcome::Merged(merged) => return Ok(queue.response(&merged)),
+                DispatchOutcome::Only(guard) => in_flight = Some((guard, queue)),
+                DispatchOutcome::Unmerged { .. } => {}
+            }
+        }
+        let response = router.request_from_leader(group, &PeerRequest::Submit(command), deadline).await?;
+        if let Some((guard, queue)) = in_flight {
+            queue.batcher().record_response(guard);
+        }
+        Ok(response)
+    }
+
+    fn queue(&self, router: &ShardRouter, key: QueueKey) -> MergeQueue {
+        let mut queues = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if queues.len() >= QUEUES_MAX && !queues.contains_key(&key) {
+            queues.retain(|_, queue| Arc::strong_count(&queue.0) > 1);
+        }
+        let new_queue = |key: &QueueKey| {
+            let (batcher, leader) = Default::default();
+            MergeQueue(Arc::new(MergeQueueState {
+                router: router.clone(),
+                key: key.clone(),
+                batcher,
+                leader,
+            }))
+        };
+        queues.entry(key).or_insert_with_key(new_queue).clone()
+    }
+}
+
+/// Returns the command's transfers and the caller's logged identity, if the command may be merged.
+fn mergeable_transfers(
+    router: &ShardRouter,
+    command: &PackedCommand,
+) -> Option<(Vec<Transfer>, Option<LoggedIdentity>)> {
+    if command.kind != kind::CREATE_TRANSFERS
+        || command.body.len() > batching::BATCHED_EVENTS_MAX * RECORD_BYTES
+    {
+        return None;
+    }
+    let caller = Caller::current();
+    if caller.as_ref().is_some_and(|caller| !may_merge_calls(&router.directory(), caller)) {
+        return None;
+    }
+    Some((copy_unaligned_records(&command.body)?, caller.and_then(|caller| caller.logged_identity())))
+}
+
+impl MergeQueue {
+    /// Builds one request's response from its part of a merged command's results.
+    fn response(&self, merged: &SubmissionResults) -> RoutedResponse {
+        let mut bytes = BytesMut::with_capacity(merged.results.len() * RESULT_BYTES);
+        for result in &merged.results {
+            records::pack_result(&mut bytes, *result);
+        }
+        RoutedResponse { bytes: bytes.freeze(), leader: NodeId(self.0.leader.load(Ordering::Relaxed)) }
+    }
+}
+
+impl BatchSender for MergeQueue {
+    fn batcher(&self) -> &Batcher {
+        &self.0.batcher
+    }
+
+    async fn send_merged(&self, transfers: &[Transfer]) -> MergedAttempt {
+        let MergeQueueState { router, key: (group, identity), leader, .. } = &*self.0;
+        let caller = Arc::new(identity.clone().map_or_else(Caller::cluster_internal, Caller::from_peer));
+        let command =
+            PackedCommand { kind: kind::CREATE_TRANSFERS, body: records::pack_transfers(transfers) };
+        let request = PeerRequest::Submit(command);
+        let sending = router.request_from_leader(*group, &request, Instant::now() + MERGED_COMMAND_TIMEOUT);
+        let response = caller.clone().run_in_scope(sending).await;
+        let was_retried = caller.was_retried();
+        match response {
+            Ok(response) => {
+                leader.store(response.leader.0, Ordering::Relaxed);
+                records::unpack_results(&response.bytes).map_or(MergedAttempt::Failed, |results| {
+                    MergedAttempt::Succeeded(SubmissionResults { results, was_retried })
+                })
+            }
+            Err(error) if was_retried || error.is_outcome_unknown() => MergedAttempt::Failed,
+            Err(_not_executed) => MergedAttempt::NotSent,
+        }
+    }
+}
