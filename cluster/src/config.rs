@@ -53,6 +53,9 @@
 //! lost_seconds = 900                   # the downtime after which a node's replicas are replaced
 //! split_seconds = 15                   # the downtime after which a split restarts without the node
 //!
+//! [cross_shard]                        # optional; the same on all nodes
+//! pacing_ms = 2                        # the pause between rounds for each small request; more saves CPU time and adds latency
+//!
 //! [tempo]                              # all optional; the same on all nodes
 //! heartbeat_ms = 25
 //! election_ms_min = 60
@@ -60,9 +63,11 @@
 //! ```
 
 mod balancer;
+mod cross_shard;
 mod tokens;
 
 pub use balancer::BalancerConfig;
+pub use cross_shard::CrossShardConfig;
 pub use tokens::TokensConfig;
 
 use crate::error::{ConfigError, NodeError};
@@ -122,6 +127,9 @@ pub struct Config {
     /// The balancer's grace periods.
     #[serde(default, skip_serializing_if = "is_default")]
     pub balancer: BalancerConfig,
+    /// The pacing of cross-shard transfers.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub cross_shard: CrossShardConfig,
 }
 
 /// Retention of a node's audit trail. The oldest lines are deleted first.
@@ -379,6 +387,7 @@ impl Config {
         }
         check_range("limits.segment_mb", self.limits.segment_mb, 4, 4_096)?;
         check_range("audit.kept_gb", self.audit.kept_gb, 1, AUDIT_GB_MAX)?;
+        check_range("cross_shard.pacing_ms", self.cross_shard.pacing_ms, 1, CrossShardConfig::PACING_MS_MAX)?;
         let clients = &self.clients;
         if clients.connections_max == 0
             || clients.unfinished_mb < REQUEST_MB_MAX
@@ -560,6 +569,9 @@ mod tests {
             |kept_gb: u32| read(&format!("{VALID_CONFIG_TOML}[audit]\nkept_gb = {kept_gb}\n"));
         assert_eq!(with_retention(22).unwrap().audit.file_limits().files, 352, "files of 64 MiB each");
         assert!(with_retention(0).unwrap_err().contains("audit.kept_gb"));
+        let with_pacing = |ms: u32| read(&format!("{VALID_CONFIG_TOML}[cross_shard]\npacing_ms = {ms}\n"));
+        assert_eq!(with_pacing(64).unwrap().cross_shard.pacing_ms, 64);
+        assert!([0, 65].iter().all(|ms| with_pacing(*ms).unwrap_err().contains("cross_shard.pacing_ms")));
         let archived = format!("{VALID_CONFIG_TOML}[archive]\ndirectory = \"log\"\n");
         let archive = read(&archived).unwrap().archive.unwrap();
         assert!(archive.directory.ends_with("log") && archive.directory.is_absolute());

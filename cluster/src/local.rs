@@ -8,12 +8,12 @@
 
 mod spread;
 
-pub use spread::{SHARED_CPU_TIMING, write_raft_timing_config};
+pub use spread::{SHARED_CPU_TIMING, write_cross_shard_config, write_raft_timing_config};
 
 use crate::certificates::{self, CaDirectory, CertificateError, write_owner_only_file};
 use crate::config::{
-    AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, Config, NodeResourceLimits, SecurityConfig,
-    TimingConfig,
+    AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, Config, CrossShardConfig, NodeResourceLimits,
+    SecurityConfig, TimingConfig,
 };
 use crate::error::NodeError;
 use fen_api::{Client, ClientError, ClientOptions, wire};
@@ -206,6 +206,7 @@ impl LocalClusterLayout {
             audit: AuditConfig::default(),
             zone: None,
             balancer: BalancerConfig::default(),
+            cross_shard: CrossShardConfig::default(),
         })
     }
 

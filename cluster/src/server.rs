@@ -568,7 +568,7 @@ impl ShardStarter {
         self.router.start_serving_shard(id, proposer.clone());
         tokio::spawn(maintain_indexes(self.router.clone(), proposer.clone()));
         tokio::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone()));
-        CrossShardDriver::start(self.router.clone(), proposer, tracker);
+        CrossShardDriver::start(self.router.clone(), proposer, tracker, self.config.cross_shard);
         Ok(ShardStartOutcome::Yes)
     }
 }

@@ -47,7 +47,7 @@ pub fn run(plan: &ScalePlan, program: &Path, progress: &dyn ProgressWatch) -> Lo
     let mut report = ScaleReport::from_plan(plan);
     for &nodes in &plan.nodes {
         progress.step("start", 1);
-        let cluster = ScaleCluster::start(program, nodes, plan.data.as_deref())?;
+        let cluster = ScaleCluster::start(program, nodes, plan)?;
         report.machine = Machine::detect(cluster.data_directory());
         let (run, faults) = measure_cluster(plan, &cluster, progress)?;
         report.runs.push(run);

@@ -22,6 +22,7 @@ mod leaders;
 mod sender;
 mod streams;
 
+use crate::config::CrossShardConfig;
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
@@ -51,6 +52,7 @@ pub(crate) struct CrossShardDriver {
     proposer: Proposer,
     tracker: Arc<CrossShardTracker>,
     sender: StepSender,
+    config: CrossShardConfig,
     work: TermWork,
 }
 
@@ -76,9 +78,14 @@ struct TermWork {
 
 impl CrossShardDriver {
     /// Spawns the task, which ends when the group stops.
-    pub(crate) fn start(router: ShardRouter, proposer: Proposer, tracker: Arc<CrossShardTracker>) {
+    pub(crate) fn start(
+        router: ShardRouter,
+        proposer: Proposer,
+        tracker: Arc<CrossShardTracker>,
+        config: CrossShardConfig,
+    ) {
         let sender = StepSender::new(router.clone(), proposer.clone());
-        tokio::spawn(Self { router, proposer, tracker, sender, work: TermWork::default() }.run());
+        tokio::spawn(Self { router, proposer, tracker, sender, config, work: TermWork::default() }.run());
     }
 
     async fn run(mut self) {
@@ -98,7 +105,7 @@ impl CrossShardDriver {
                 if self.queue_due_transfers().await.is_err() {
                     return;
                 }
-                let pause = self.work.streams.time_to_interval_end(self.proposer.now());
+                let pause = self.work.streams.time_to_interval_end(self.config, self.proposer.now());
                 self.work.paused_until = pause.map(|pause| Instant::now() + pause);
                 // A paced round starts only at the end of a pause, together with those of other shards.
                 if has_paused || pause.is_none() {
@@ -164,7 +171,7 @@ impl CrossShardDriver {
 
     /// Sends one request on each stream that has waiting transfers and no request in flight.
     fn start_round(&mut self) {
-        for (key, transfers) in self.work.streams.start_round() {
+        for (key, transfers) in self.work.streams.start_round(self.config) {
             let sender = self.sender.clone();
             self.work.tasks.spawn(async move {
                 DriverTaskResult::Step(key, delay_failure(sender.send(key, &transfers).await).await)

@@ -1,12 +1,15 @@
 //! A cluster of node processes in which node `k` leads shard `k`, with a client for each leader.
 
+use super::plan::ScalePlan;
 use crate::error::{LoadError, LoadResult};
 use crate::run_dir::RunDir;
 use crate::target::ClusterTarget;
 use crate::teardown;
 use fen_api::{Client, ClientOptions};
+use fen_cluster::config::CrossShardConfig;
 use fen_cluster::local::{
-    LocalCluster, LocalClusterLayout, NodeIpAssignment, SHARED_CPU_TIMING, write_raft_timing_config,
+    LocalCluster, LocalClusterLayout, NodeIpAssignment, SHARED_CPU_TIMING, write_cross_shard_config,
+    write_raft_timing_config,
 };
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -32,14 +35,16 @@ pub(super) struct ScaleCluster {
 
 impl ScaleCluster {
     /// Starts the nodes and waits until each leads its shard.
-    pub(super) fn start(program: &Path, size: u16, data: Option<&Path>) -> LoadResult<Self> {
-        let data_dir = RunDir::open(data.map(|data| data.join(format!("nodes-{size}"))).as_deref())?;
+    pub(super) fn start(program: &Path, size: u16, plan: &ScalePlan) -> LoadResult<Self> {
+        let data_dir =
+            RunDir::open(plan.data.as_ref().map(|data| data.join(format!("nodes-{size}"))).as_deref())?;
         let port = LocalClusterLayout::reserve_base_port(size)
             .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
         let layout =
             LocalClusterLayout { nodes: size, port, is_plaintext: true, hosts: NodeIpAssignment::Loopback };
         let files = layout.ensure_config_files(data_dir.path())?;
         write_raft_timing_config(&files, &SHARED_CPU_TIMING)?;
+        write_cross_shard_config(&files, CrossShardConfig { pacing_ms: plan.pacing_ms })?;
         let processes = LocalCluster::start_with_log_files(program, &files)?;
         let admin = ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_OPTIONS)?))?;
         teardown::lock_registry().processes = processes.process_ids();

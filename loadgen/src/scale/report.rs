@@ -2,6 +2,7 @@
 
 use super::plan::{ScaleMethod, ScalePlan};
 use crate::machine::Machine;
+use fen_cluster::config::CrossShardConfig;
 use fen_cluster::local::SHARED_CPU_TIMING;
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +34,9 @@ pub struct ScaleReport {
     pub quota_percent: Option<u32>,
     /// The p99 limit of a capped run.
     pub p99_ms_max: Option<f64>,
+    /// The nodes' `cross_shard.pacing_ms`.
+    #[serde(default)]
+    pub pacing_ms: u64,
     /// The workload's seed.
     pub seed: u64,
     /// The commit that the program was built from.
@@ -159,7 +163,7 @@ impl ScaleReport {
     pub(super) fn from_plan(plan: &ScalePlan) -> Self {
         let is_capped = plan.method != ScaleMethod::Accounting;
         let timing = SHARED_CPU_TIMING;
-        let shared = vec![
+        let mut shared = vec![
             "All nodes and the load generator share the CPUs, their caches and the memory bus.".to_owned(),
             "All logs are on one disk, so the flushes of different nodes queue behind each other.".to_owned(),
             "Messages use the loopback interface: no network latency, no bandwidth limit and no TLS."
@@ -170,6 +174,13 @@ impl ScaleReport {
                 timing.heartbeat_ms, timing.election_ms_min, timing.election_ms_max
             ),
         ];
+        let default_pacing_ms = CrossShardConfig::default().pacing_ms;
+        if plan.pacing_ms != default_pacing_ms {
+            shared.push(format!(
+                "At every size, cross_shard.pacing_ms is {} instead of {default_pacing_ms}, which trades latency for CPU time.",
+                plan.pacing_ms
+            ));
+        }
         Self {
             workload: plan.workload.name().to_owned(),
             shared,
@@ -178,6 +189,7 @@ impl ScaleReport {
             window_seconds: plan.duration.as_secs(),
             quota_percent: is_capped.then_some(plan.quota_percent),
             p99_ms_max: is_capped.then_some(plan.p99_max.as_secs_f64() * 1e3),
+            pacing_ms: plan.pacing_ms,
             seed: plan.seed,
             commit: crate::commit().to_owned(),
             build: crate::build_profile().to_owned(),

@@ -13,6 +13,7 @@
 //! The responses of a round share one log entry on the source too. They wait for the round's last response, but
 //! only for a time in proportion to its size, so that a slow shard holds up no others.
 
+use crate::config::CrossShardConfig;
 use crate::directory::Directory;
 use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
@@ -23,12 +24,17 @@ use std::time::Duration;
 
 /// A request with fewer transfers is small: its fixed cost is a significant part of its total cost.
 const SMALL_REQUEST_TRANSFERS: usize = 256;
-/// The pause for each small request of a round after the first, in milliseconds.
-const PAUSE_PER_REQUEST_MS: u64 = 2;
 /// Responses wait one more millisecond for each this many transfers in their round.
 const TRANSFERS_PER_MS: usize = 128;
-/// The longest pause between two rounds, and the longest wait for a round's responses, in milliseconds.
-const PAUSE_MS_MAX: u64 = 64;
+/// The number of requests beyond which a round's pause stops growing.
+const PACED_REQUESTS_MAX: u64 = 32;
+/// The longest pause with any configuration, in milliseconds. It is well below the timeouts of clients.
+const PAUSE_MS_MAX: u64 = 1_024;
+
+/// Returns the longest pause between two rounds, and the longest wait for a round's responses, in milliseconds.
+fn pause_ms_max(config: CrossShardConfig) -> u64 {
+    (config.pacing_ms * PACED_REQUESTS_MAX).min(PAUSE_MS_MAX)
+}
 
 /// Identifies a stream. Its transfers can be sent in one command.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -93,14 +99,14 @@ impl CrossShardStreams {
     }
 
     /// Returns a request for each stream that has waiting transfers and no request in flight.
-    pub(super) fn start_round(&mut self) -> Vec<StepRequest> {
+    pub(super) fn start_round(&mut self, config: CrossShardConfig) -> Vec<StepRequest> {
         let idle = self.waiting.iter_mut().filter(|(key, _)| !self.in_flight.contains_key(*key));
         let requests: Vec<StepRequest> =
             idle.map(|(key, queue)| (*key, take_transfers_for_request(queue))).collect();
         self.waiting.retain(|_, queue| !queue.is_empty());
         let transfers: usize = requests.iter().map(|(_, transfers)| transfers.len()).sum();
-        let delay_ms = requests.len() as u64 * PAUSE_PER_REQUEST_MS + (transfers / TRANSFERS_PER_MS) as u64;
-        let response_delay = Duration::from_millis(delay_ms.min(PAUSE_MS_MAX));
+        let delay_ms = requests.len() as u64 * config.pacing_ms + (transfers / TRANSFERS_PER_MS) as u64;
+        let response_delay = Duration::from_millis(delay_ms.min(pause_ms_max(config)));
         self.rounds_started += 1;
         let round = RequestRound { number: self.rounds_started, response_delay };
         self.in_flight.extend(requests.iter().map(|(key, _)| (*key, round)));
@@ -117,10 +123,10 @@ impl CrossShardStreams {
 
     /// Returns the time from `now_ns` on the wall clock to the end of the interval that the waiting transfers
     /// call for, or `None` if they need no pacing.
-    pub(super) fn time_to_interval_end(&self, now_ns: u64) -> Option<Duration> {
+    pub(super) fn time_to_interval_end(&self, config: CrossShardConfig, now_ns: u64) -> Option<Duration> {
         let idle = self.waiting.iter().filter(|(key, _)| !self.in_flight.contains_key(*key));
         let small_requests = idle.filter(|(_, queue)| queue.len() < SMALL_REQUEST_TRANSFERS).count() as u64;
-        let interval_ms = (small_requests.saturating_sub(1) * PAUSE_PER_REQUEST_MS).min(PAUSE_MS_MAX);
+        let interval_ms = (small_requests.saturating_sub(1) * config.pacing_ms).min(pause_ms_max(config));
         // Intervals are powers of two, so that those of shards under different loads end together.
         let interval_ns = 1_000_000_u64 << interval_ms.checked_ilog2()?;
         Some(Duration::from_nanos(interval_ns - now_ns % interval_ns))
@@ -158,8 +164,11 @@ mod tests {
             targets.by_ref().take(10).for_each(|target| push(&mut streams, target));
             let now = Duration::from_millis(now_ms);
             if now >= paused_until {
-                paused_until = now + streams.time_to_interval_end(now_ms * 1_000_000).unwrap_or_default();
-                let round = streams.start_round();
+                paused_until = now
+                    + streams
+                        .time_to_interval_end(CrossShardConfig::default(), now_ms * 1_000_000)
+                        .unwrap_or_default();
+                let round = streams.start_round(CrossShardConfig::default());
                 requests += round.len();
                 for (key, _) in round {
                     streams.finish(key);
@@ -179,13 +188,29 @@ mod tests {
     }
 
     #[test]
+    fn interval_follows_the_configured_pacing_up_to_a_second() {
+        let interval_ms = |shards: u32, pacing_ms: u64| {
+            let mut streams = CrossShardStreams::default();
+            (2..=shards).for_each(|target| push(&mut streams, target));
+            streams.time_to_interval_end(CrossShardConfig { pacing_ms }, 0).unwrap_or_default().as_millis()
+        };
+        assert_eq!([2, 8, 24, 200].map(|shards| interval_ms(shards, 2)), [0, 8, 32, 64]);
+        assert_eq!([2, 8, 24, 200].map(|shards| interval_ms(shards, 64)), [0, 256, 1_024, 1_024]);
+    }
+
+    #[test]
     fn responses_of_an_unpaced_round_wait_for_its_last() {
         let mut streams = CrossShardStreams::default();
         for target in [2, 3] {
             (0..512).for_each(|_| push(&mut streams, target));
         }
-        assert_eq!(streams.time_to_interval_end(0), None);
-        assert!(streams.start_round().iter().all(|(_, transfers)| transfers.len() == 512));
+        assert_eq!(streams.time_to_interval_end(CrossShardConfig::default(), 0), None);
+        assert!(
+            streams
+                .start_round(CrossShardConfig::default())
+                .iter()
+                .all(|(_, transfers)| transfers.len() == 512)
+        );
         assert_eq!([2, 3].map(|target| streams.finish(sample_stream_key(target)).as_millis()), [12, 0]);
     }
 
@@ -194,15 +219,19 @@ mod tests {
         let mut streams = CrossShardStreams::default();
         push(&mut streams, 2);
         push(&mut streams, 3);
-        assert_eq!(streams.start_round().len(), 2);
+        assert_eq!(streams.start_round(CrossShardConfig::default()).len(), 2);
         assert_eq!(streams.finish(sample_stream_key(3)), Duration::from_millis(4));
         push(&mut streams, 2);
         push(&mut streams, 3);
-        assert_eq!(streams.time_to_interval_end(0), None);
-        let round = streams.start_round();
+        assert_eq!(streams.time_to_interval_end(CrossShardConfig::default(), 0), None);
+        let round = streams.start_round(CrossShardConfig::default());
         assert_eq!(round.iter().map(|(key, _)| key.to.0).collect::<Vec<_>>(), [3]);
         assert_eq!(streams.finish(sample_stream_key(3)), Duration::ZERO);
         streams.finish(sample_stream_key(2));
-        assert_eq!(streams.start_round().len(), 1, "the waiting transfer was kept");
+        assert_eq!(
+            streams.start_round(CrossShardConfig::default()).len(),
+            1,
+            "the waiting transfer was kept"
+        );
     }
 }

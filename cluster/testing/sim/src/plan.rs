@@ -12,7 +12,7 @@ use crate::disk::BadWrite;
 use crate::rng::Rng;
 use crate::sim_cluster::PASSIVE_BALANCER;
 use crate::wire::NetworkConditions;
-use fen_cluster::config::BalancerConfig;
+use fen_cluster::config::{BalancerConfig, CrossShardConfig};
 use fen_net::ReleaseVersions;
 
 /// One fault to inject.
@@ -117,6 +117,8 @@ pub struct RunPlan {
     pub corrupting_node: Option<u64>,
     /// The balancer's grace periods.
     pub balancer: BalancerConfig,
+    /// The pacing of cross-shard transfers.
+    pub cross_shard: CrossShardConfig,
     /// The faults and their injection times, in order.
     pub faults: Vec<(u64, PlannedFault)>,
 }
@@ -172,6 +174,7 @@ impl RunPlan {
             retained_entries: [1, 10, 1_000][rng.random_index(3)],
             corrupting_node: has_corruption.then_some(corrupting_node as u64 + 1),
             balancer: random_balancer_config(seed),
+            cross_shard: random_cross_shard_config(seed),
             faults,
         }
     }
@@ -252,6 +255,15 @@ fn random_balancer_config(seed: u64) -> BalancerConfig {
         lost_seconds: rng.between(1, 12),
         split_seconds: rng.between(1, 8),
     }
+}
+
+/// In a quarter of the runs, rounds of cross-shard transfers are up to the maximum apart.
+fn random_cross_shard_config(seed: u64) -> CrossShardConfig {
+    let mut rng = Rng::new(seed, "pacing");
+    if rng.chance(750_000) {
+        return CrossShardConfig::default();
+    }
+    CrossShardConfig { pacing_ms: rng.between(1, CrossShardConfig::PACING_MS_MAX) }
 }
 
 /// In some runs with several shards, takes backups.

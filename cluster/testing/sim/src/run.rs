@@ -154,6 +154,7 @@ impl SimRun {
         let mut sim_cluster = SimCluster::build(seed, plan.nodes, plan.shards, limits, trace.clone());
         sim_cluster.replicas = plan.replicas;
         sim_cluster.balancer = plan.balancer.clone();
+        sim_cluster.cross_shard = plan.cross_shard;
         sim_cluster.bootstrap().await;
         let accounts_by_shard = accounts_by_shard(&sim_cluster);
         let accounts =

@@ -8,7 +8,7 @@ use crate::trace::RunTrace;
 use crate::wire::SimNetwork;
 use fen_book::BusinessDate;
 use fen_cluster::clock::ProposalClock;
-use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits};
+use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, CrossShardConfig};
 use fen_cluster::gateway::Gateway;
 use fen_cluster::{
     ArchiveConfig, ClientListenerMode, Config, Node, NodeEnvironment, NodeResourceLimits, SecurityConfig,
@@ -173,6 +173,8 @@ pub struct SimCluster {
     pub timing: TimingConfig,
     /// The balancer's grace periods on every node.
     pub balancer: BalancerConfig,
+    /// The pacing of cross-shard transfers on every node.
+    pub cross_shard: CrossShardConfig,
     seed: u64,
     started_at: Instant,
 }
@@ -225,6 +227,7 @@ impl SimCluster {
             limits,
             timing: TimingConfig::default(),
             balancer: PASSIVE_BALANCER,
+            cross_shard: CrossShardConfig::default(),
             seed,
             started_at: Instant::now(),
         };
@@ -308,6 +311,7 @@ impl SimCluster {
             audit: AuditConfig::default(),
             zone: None,
             balancer: self.balancer.clone(),
+            cross_shard: self.cross_shard,
         }
     }
 

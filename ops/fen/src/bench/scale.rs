@@ -28,6 +28,9 @@ pub(super) struct ScaleArgs {
     /// With `scale`: the p99 latency limit of a capped run [default: 2000].
     #[arg(long, value_name = "MS")]
     p99_ms: Option<u64>,
+    /// With `scale`: the nodes' pacing of cross-shard transfers, which trades latency for CPU time [default: 2].
+    #[arg(long, value_name = "MS")]
+    pacing_ms: Option<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
@@ -114,6 +117,7 @@ fn build_scale_plan(arguments: &Arguments) -> ScalePlan {
         duration: arguments.duration.map_or(defaults.duration, Duration::from_secs),
         quota_percent: options.quota.unwrap_or(defaults.quota_percent),
         p99_max: options.p99_ms.map_or(defaults.p99_max, Duration::from_millis),
+        pacing_ms: options.pacing_ms.unwrap_or(defaults.pacing_ms),
         seed: arguments.seed,
         data: arguments.data.clone(),
         ..defaults

@@ -1,0 +1,22 @@
+//! The `[cross_shard]` section of a node's configuration.
+
+use serde::{Deserialize, Serialize};
+
+/// Settings for transfers between shards. Use the same on all nodes, so that their rounds start together.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
+#[serde(default, deny_unknown_fields)]
+pub struct CrossShardConfig {
+    /// The pause between rounds for each small request after the first. A longer one saves CPU time and adds latency.
+    pub pacing_ms: u64,
+}
+
+impl Default for CrossShardConfig {
+    fn default() -> Self {
+        Self { pacing_ms: 2 }
+    }
+}
+
+impl CrossShardConfig {
+    /// The maximum of [`Self::pacing_ms`]. With it, rounds are up to a second apart.
+    pub const PACING_MS_MAX: u64 = 64;
+}
