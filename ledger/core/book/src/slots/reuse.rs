@@ -171,7 +171,7 @@ mod tests {
             let mut reconciler = IndexReconciler::from_stored(loader.finish(mode).into_stored()).unwrap();
             required.chunks(7).for_each(|entries| reconciler.extend(entries));
             let LoadedIndex { index, repeated } = reconciler.finish(mode);
-            prop_assert_eq!(index.len() + repeated.len(), required.len());
+            prop_assert_eq!(index.len().saturating_add(repeated.len()), required.len());
             prop_assert_eq!(index.hashes_and_slots().count(), index.len());
             for (hash, slot) in &required {
                 let is_indexed = index.find(*hash, |other| other == *slot).is_some();
