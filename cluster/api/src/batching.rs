@@ -2,13 +2,13 @@
 //!
 //! A request costs tens of microseconds on each side, whatever its size. A call that finds no request in
 //! flight is sent at once. Otherwise it is queued, and the next request takes the whole queue, after a short
-//! [delay](crate::batching_delay).
+//! [delay](BatchingDelay).
 //!
 //! **Invariants.** Merging does not change the result of a call:
 //! - A call whose result depends on its neighbours (an open chain, imported events) is never merged.
 //! - A merged request is attempted once, with a short timeout. After any failure each caller sends its own
 //!   events, so an error, an approval request or an unavailable shard affects only the call that caused it.
-//! - A slow request delays the queue by at most [`QUEUE_DELAY_MAX`].
+//! - A slow request delays the queue by at most `QUEUE_DELAY_MAX`.
 //! - A call that is dropped while it is queued is never sent, and one that is dropped later is not retried.
 //!
 //! `cluster/clients/conformance` tests these against a cluster.
