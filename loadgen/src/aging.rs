@@ -8,7 +8,7 @@
 //! 2. With restarts at the end of each year, which are timed, and after which the portfolio is counted.
 //!
 //! A machine's speed can change between two years by more than the ledger's. After its last year, the first ledger therefore
-//! runs one more, taking turns with a new ledger that is in its second year.
+//! runs one more, taking turns with a new ledger that is in its second year. Then the two are restarted in turns.
 //!
 //! **Invariant.** A report is verified only if every operation was accepted, all ledgers pass their audit, the first two have
 //! the same portfolio, and the first loan is still known.
@@ -33,6 +33,9 @@ const SAMPLED_DAYS: u64 = 60;
 
 /// A single restart varies by a third, so the restart time is the median of this many.
 const RESTARTS_PER_YEAR: usize = 5;
+
+/// The number of times that the old and the new ledger are restarted in turns.
+const PAIRED_RESTARTS: usize = 15;
 
 /// The days that one ledger runs before it is the other's turn. They span two checkpoints, so that little background work
 /// falls into the other's time.
@@ -93,14 +96,17 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
         report.years.push(AgingYear { year, ..measure_year(&mut bank, &ledger, &path, progress)? });
     }
     let portfolio = ledger.portfolio()?;
-    if plan.years > 2 {
-        let path = directory.path().join("young");
+    let young_path = (plan.years > 2).then(|| directory.path().join("young"));
+    if let Some(young_path) = &young_path {
         report.paired_throughput_ratio =
-            Some(compare_with_second_year(plan, (&mut bank, &ledger), &path, progress)?);
+            Some(compare_with_second_year(plan, (&mut bank, &ledger), young_path, progress)?);
     }
     bank.verify(&ledger)?;
     report.problems = bank.problems;
     drop(ledger);
+    if let Some(young_path) = &young_path {
+        report.paired_restart_ratio = Some(compare_restarts(plan, &path, young_path)?);
+    }
 
     progress.step("days with a restart each year", days);
     let (mut bank, path) = (AgingBank::new(plan), directory.path().join("restarted"));
@@ -133,7 +139,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
     report.verified = report.problems.is_empty();
     if !report.verified {
         report.years.clear();
-        report.paired_throughput_ratio = None;
+        (report.paired_throughput_ratio, report.paired_restart_ratio) = (None, None);
     }
     Ok(report)
 }
@@ -170,6 +176,20 @@ fn compare_with_second_year(
     old_bank.problems.append(&mut new_bank.problems);
     let [old, new] = totals.map(|(operations, time)| ratio_or_zero(to_f64(operations), time.as_secs_f64()));
     Ok(ratio_or_zero(old, new))
+}
+
+/// Opens two closed ledgers in turns, and returns the median ratio of their times to the first response.
+fn compare_restarts(plan: &AgingPlan, old_path: &Path, new_path: &Path) -> LoadResult<f64> {
+    let restart_seconds = |path: &Path| -> LoadResult<f64> {
+        let started = Instant::now();
+        let ledger = plan.open(path)?;
+        ledger.business_date()?;
+        Ok(started.elapsed().as_secs_f64())
+    };
+    let ratio = |_| Ok(ratio_or_zero(restart_seconds(old_path)?, restart_seconds(new_path)?));
+    let mut ratios = (0..PAIRED_RESTARTS).map(ratio).collect::<LoadResult<Vec<f64>>>()?;
+    ratios.sort_by(f64::total_cmp);
+    Ok(ratios[PAIRED_RESTARTS / 2])
 }
 
 fn measure_year(

@@ -55,6 +55,9 @@ pub struct AgingReport {
     /// run of less than three years.
     #[serde(default)]
     pub paired_throughput_ratio: Option<f64>,
+    /// The same ratio for the restart times of those two ledgers.
+    #[serde(default)]
+    pub paired_restart_ratio: Option<f64>,
 }
 
 impl AgingReport {
@@ -121,9 +124,13 @@ impl fmt::Display for AgingReport {
                 change(|year| year.restart_ms),
             )?;
         }
-        if let Some(ratio) = self.paired_throughput_ratio {
-            let (year, change) = (self.years.len() + 1, (ratio - 1.0) * 100.0);
-            writeln!(f, "Year {year} in turns with year 2 of a new ledger: throughput {change:+.1} %")?;
+        if let Some(ratios) = self.paired_throughput_ratio.zip(self.paired_restart_ratio) {
+            let [throughput, restart] = <[f64; 2]>::from(ratios).map(|ratio| (ratio - 1.0) * 100.0);
+            writeln!(
+                f,
+                "Year {} in turns with year 2 of a new ledger: throughput {throughput:+.1} %, restart time {restart:+.1} %",
+                self.years.len() + 1
+            )?;
         }
         writeln!(f, "Verified: all ledgers hold exactly what was acknowledged.")
     }
