@@ -23,7 +23,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 /// Maximum number of events in a call that can be merged.
-pub const BATCHED_EVENTS_MAX: usize = 256;
+const BATCHED_EVENTS_MAX: usize = 256;
 /// How long the queue waits for the request in flight.
 const QUEUE_DELAY_MAX: Duration = Duration::from_millis(50);
 /// How long merging stays off after a merged request has failed.

@@ -115,7 +115,7 @@ impl GatewayListener {
             listener,
             acceptor: tls_acceptor,
             router,
-            overload: Some(Arc::new(OverloadControl::new(gateway.context()))),
+            overload: Some(Arc::new(OverloadControl::new(gateway.clone()))),
             timeouts,
             limits: limiter.clone(),
         };

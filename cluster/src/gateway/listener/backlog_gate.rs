@@ -4,13 +4,13 @@
 //! This gate runs before the router, so it cannot know a call's shard. It therefore closes only if the node has no shard
 //! with spare capacity, and ignores a shard that is stalled: calls for the other shards must still get through.
 
-use crate::node::NodeContext;
+use crate::gateway::Gateway;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A queue is long from this size, which includes the four entry batches in flight, or from this many commands. Both are
+/// A queue is long from this size, which includes the four entry batches in flight, or from this many commands, which includes those being merged. Both are
 /// below the shard's own limits, and leave it enough work to stay busy.
 const LONG_QUEUE_KIB: u64 = 8 << 10;
 const LONG_QUEUE_COMMANDS: u64 = 896;
@@ -52,13 +52,13 @@ impl BacklogSample {
 
 /// See the module documentation.
 pub(super) struct BacklogGate {
-    context: Arc<NodeContext>,
+    gateway: Gateway,
     sample: Mutex<BacklogSample>,
 }
 
 impl BacklogGate {
-    pub(super) fn new(context: Arc<NodeContext>) -> Self {
-        Self { context, sample: Mutex::default() }
+    pub(super) fn new(gateway: Gateway) -> Self {
+        Self { gateway, sample: Mutex::default() }
     }
 
     /// Returns whether payments should be rejected.
@@ -72,14 +72,16 @@ impl BacklogGate {
 
     fn led_shards(&self) -> Vec<LedShard> {
         let mut shards = Vec::new();
-        for proposer in self.context.router.proposers() {
+        for proposer in self.gateway.context.router.proposers() {
             let status = proposer.group().status();
             if status.is_leader {
+                let group = proposer.group().id();
+                let merging = self.gateway.merger.unfinished_request_count(group);
                 shards.push(LedShard {
-                    group: proposer.group().id().0,
+                    group: group.0,
                     applied: status.applied.map_or(0, |position| position.index),
                     has_long_queue: proposer.pending_command_memory_kib() >= LONG_QUEUE_KIB
-                        || proposer.queued_command_count() >= LONG_QUEUE_COMMANDS,
+                        || proposer.queued_command_count() + merging >= LONG_QUEUE_COMMANDS,
                 });
             }
         }

@@ -7,15 +7,13 @@
 use super::backlog_gate::BacklogGate;
 use super::load_shedding::{InFlightCallGuard, LoadShedder};
 use crate::error::ServeError;
-use crate::gateway::{rest, to_grpc_status};
-use crate::node::NodeContext;
+use crate::gateway::{Gateway, rest, to_grpc_status};
 use axum::extract::Request;
 use axum::http::{Method, header};
 use axum::response::Response;
 use hyper::body::Body as _;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::Arc;
 
 /// The path prefixes of the calls that can be rejected.
 const SHEDDABLE_PATH_PREFIXES: [&str; 3] = ["/fen.v1.Ledger/", "/fen.v1.History/", "/v1/"];
@@ -44,8 +42,8 @@ pub(super) struct OverloadControl {
 }
 
 impl OverloadControl {
-    pub(super) fn new(context: Arc<NodeContext>) -> Self {
-        Self { shedder: LoadShedder::new(), gate: BacklogGate::new(context) }
+    pub(super) fn new(gateway: Gateway) -> Self {
+        Self { shedder: LoadShedder::new(), gate: BacklogGate::new(gateway) }
     }
 
     /// Waits until a call may start, and returns it with a guard to hold while it runs.

@@ -27,8 +27,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// Larger requests are sent alone. Merging them saves little, and lowers the goodput under overload.
+const REQUEST_TRANSFERS_MAX: usize = 64;
 /// The timeout of a merged command. Its requests then continue alone, until their own deadlines.
 const MERGED_COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
+/// The numbers of unfinished requests and of their transfers beyond which a queue's further requests are sent alone, so that the
+/// shard's own limits apply to them.
+const UNFINISHED_REQUESTS_MAX: usize = 2_048;
+const UNFINISHED_TRANSFERS_MAX: usize = 16_384;
 /// The number of queues at which idle ones are removed.
 const QUEUES_MAX: usize = 1_024;
 
@@ -60,8 +66,10 @@ impl TransferMerger {
         deadline: Instant,
     ) -> Result<RoutedResponse, ServeError> {
         let mut in_flight = None;
-        if let Some((transfers, identity)) = mergeable_transfers(router, &command) {
-            let queue = self.queue(router, (group, identity));
+        if let Some((transfers, identity)) = mergeable_transfers(router, &command)
+            && let queue = self.queue(router, (group, identity))
+            && queue.has_capacity_for(transfers.len())
+        {
             let dispatch = tokio::time::timeout_at(deadline, batching::dispatch(&queue, &transfers)).await;
             let timeout =
                 |_| ServeError::Unavailable("the request timed out".to_owned()).attribute_to_shard(group);
@@ -82,10 +90,17 @@ impl TransferMerger {
         Ok(response)
     }
 
+    /// Returns the number of requests for a shard that are queued or in a merged command.
+    pub(in crate::gateway) fn unfinished_request_count(&self, group: GroupId) -> u64 {
+        let queues = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let of_shard = queues.iter().filter(|((shard, _), _)| *shard == group);
+        of_shard.map(|(_, queue)| queue.unfinished_request_count() as u64).sum()
+    }
+
     fn queue(&self, router: &ShardRouter, key: QueueKey) -> MergeQueue {
         let mut queues = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if queues.len() >= QUEUES_MAX && !queues.contains_key(&key) {
-            queues.retain(|_, queue| Arc::strong_count(&queue.0) > 1);
+            queues.retain(|_, queue| queue.unfinished_request_count() > 0);
         }
         let new_queue = |key: &QueueKey| {
             let (batcher, leader) = Default::default();
@@ -105,9 +120,7 @@ fn mergeable_transfers(
     router: &ShardRouter,
     command: &PackedCommand,
 ) -> Option<(Vec<Transfer>, Option<LoggedIdentity>)> {
-    if command.kind != kind::CREATE_TRANSFERS
-        || command.body.len() > batching::BATCHED_EVENTS_MAX * RECORD_BYTES
-    {
+    if command.kind != kind::CREATE_TRANSFERS || command.body.len() > REQUEST_TRANSFERS_MAX * RECORD_BYTES {
         return None;
     }
     let caller = Caller::current();
@@ -118,6 +131,17 @@ fn mergeable_transfers(
 }
 
 impl MergeQueue {
+    /// Returns whether a request of this size may join. The unfinished ones are assumed to be as large.
+    fn has_capacity_for(&self, transfers: usize) -> bool {
+        let requests = self.unfinished_request_count();
+        requests <= UNFINISHED_REQUESTS_MAX && requests * transfers <= UNFINISHED_TRANSFERS_MAX
+    }
+
+    /// Returns about the number of unfinished requests, each of which holds a reference.
+    fn unfinished_request_count(&self) -> usize {
+        Arc::strong_count(&self.0) - 1
+    }
+
     /// Builds one request's response from its part of a merged command's results.
     fn response(&self, merged: &SubmissionResults) -> RoutedResponse {
         let mut bytes = BytesMut::with_capacity(merged.results.len() * RESULT_BYTES);
