@@ -69,8 +69,8 @@ impl Client {
             DispatchOutcome::Only(in_flight) => (Some(in_flight), false),
             DispatchOutcome::Unmerged { was_sent } => (None, was_sent),
         };
-        // Boxed, because the retry loop's future is large and would be part of every caller's.
         let packed = records::pack_transfers(transfers);
+        // Boxed, because the retry loop's future is large and would be part of every caller's.
         let submitted = Box::pin(self.submit_since(started, wire::RecordKind::Transfers, packed)).await?;
         if let Some(in_flight) = in_flight {
             self.batcher().record_response(in_flight);

@@ -10,8 +10,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A queue is long from this size, which includes the four entry batches in flight, or from this many commands, which includes those being merged. Both are
-/// below the shard's own limits, and leave it enough work to stay busy.
+/// A queue is long from this size, which includes the four entry batches in flight, or from this many commands, including
+/// requests that are being merged. Both are below the shard's own limits, and leave it enough work to stay busy.
 const LONG_QUEUE_KIB: u64 = 8 << 10;
 const LONG_QUEUE_COMMANDS: u64 = 896;
 /// How long a sample of the queues is used.

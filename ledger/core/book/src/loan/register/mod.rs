@@ -61,7 +61,7 @@ pub(crate) struct LoanRegister {
     pub(crate) expanded: BTreeMap<LoanSlot, Loan>,
     /// Unsettled loans by borrower. See [`unsettled`].
     unsettled: BTreeSet<(u128, LoanSlot)>,
-    /// The loan that day-end is processing, which is found without the index.
+    /// The slot of the current day-end loan. `find_slot` checks it first, to avoid a cache miss in the id index.
     pub(crate) current_slot: Option<LoanSlot>,
     index: SlotIndex,
     packed_index: PackedIndex,
