@@ -103,7 +103,7 @@ enum CallerLookup {
     /// The transfer does not exist, or its caller was not recorded.
     Unknown,
     Found(String),
-    /// The caller is in the sealed records before this number, because the book has no matching record.
+    /// The book has no matching caller record, so the sealed records before this number must be searched.
     Sealed(RecordNumber),
     /// The transfer itself is in sealed history.
     InJournal,
@@ -128,7 +128,7 @@ fn caller_before_record(
     let tail_start = book.tail_start();
     match book.tail_caller_named(number, timestamp) {
         Some(name) => CallerLookup::Found(name),
-        // No caller had been named by then.
+        // No caller had been named before this record.
         None if callers.since.is_some_and(|since| tail_start <= since) => CallerLookup::Found(String::new()),
         None => CallerLookup::Sealed(tail_start.min(number)),
     }

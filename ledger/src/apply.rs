@@ -27,7 +27,8 @@ use std::time::Duration;
 /// The number of pages copied for a running checkpoint between two commits: 2 MiB, well under a millisecond.
 const PAGES_PER_STEP: usize = 32;
 
-/// The steps of retirement between two commits while a checkpoint is waiting for them.
+/// The number of retirement steps between two commits while a checkpoint is waiting for retirement to finish.
+/// Retirement evicts inactive records, such as closed loans, from memory.
 const URGENT_RETIREMENT_STEPS: usize = 32;
 
 /// The timeout for waiting for work while checkpoint pages remain to be copied.
@@ -49,13 +50,13 @@ pub(crate) struct ApplyThread {
     pub(crate) reads: Receiver<ReadRequest>,
     pub(crate) notifications: Receiver<ApplyNotification>,
     pub(crate) to_seal: Sender<Arc<Chunk>>,
-    /// Reports a shortage while the seal thread is blocked on a full disk.
+    /// Reports a lack of disk space while the seal thread is blocked on a full disk.
     pub(crate) disk_space: DiskSpace,
     pub(crate) to_checkpoint: Sender<CheckpointWork>,
     /// The next expiry time of a pending transfer, published for readers. It is the maximum timestamp if
     /// there is none.
     pub(crate) next_expiry: Arc<AtomicU64>,
-    /// The number of bytes logged since the last checkpoint that triggers the next one.
+    /// A checkpoint starts once this many bytes have been logged since the previous one.
     pub(crate) checkpoint_bytes: u64,
     pub(crate) progress: ApplyProgress,
     /// Rebuilds the shard after a command has failed.
@@ -74,7 +75,8 @@ pub(crate) struct ApplyProgress {
     /// The number of checkpoints that were started since the ledger was opened.
     checkpoints_started: u64,
     pages_are_pending: bool,
-    /// Whether records may be left to retire. The next checkpoint waits until there are none.
+    /// Whether inactive records may remain to be retired (evicted from memory). The next checkpoint waits until none
+    /// remain.
     is_retiring: bool,
     fatal_error: Option<LedgerError>,
     /// Full chunks that the seal thread cannot accept yet because it is waiting for disk space. There are
@@ -286,7 +288,7 @@ impl ApplyThread {
         self.next_expiry.store(next.get(), Ordering::Release);
     }
 
-    /// Takes one step of retirement, or several if a checkpoint is waiting, and starts it after the last one.
+    /// Runs one retirement step, or several if a checkpoint is due. Starts that checkpoint after the last step.
     fn advance_retirement(&mut self) {
         if !self.progress.is_retiring {
             return;

@@ -35,7 +35,7 @@ impl AsOf<'_> {
         let slots = (0u32..).take(self.book.accounts().len()).map(AccountSlot::new);
         slots.filter_map(|slot| {
             let account = account_without_internal_fields(&self.book.accounts().read(slot));
-            // In-flight cross-shard payments were not booked yet.
+            // The recorded balances exclude in-flight cross-shard payments, which are not booked yet.
             let as_of = self.past_balances.get(slot).copied();
             let as_of = as_of.unwrap_or_else(|| self.book.recorded_balances(slot));
             let historical = Account {

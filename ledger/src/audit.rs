@@ -1,9 +1,9 @@
 //! The audit recomputes every balance from the journal and checks every invariant.
 //!
 //! Sealed history is summed [off the shard's thread](SealedAudit), however long that takes. Commands are
-//! blocked only while newer records are added and the book is compared with the result. Loans are folded from
-//! their events one by one, at a few tens of microseconds each. That part runs in batches, so that commands
-//! wait for only one batch at a time.
+//! blocked only while newer records are added and the book is compared with the result. Each loan is recomputed
+//! (folded) from its events, which takes a few tens of microseconds. That part runs in batches, so that commands wait
+//! for only one batch at a time.
 
 mod sealed;
 
@@ -27,7 +27,7 @@ pub struct Audit {
     pub accounts: u64,
     /// The number of transfers, including posts and voids.
     pub transfers: u64,
-    /// The number of permanently rejected ids.
+    /// The number of burned ids: ids of rejected transfers that can never be used again.
     pub burned_ids: u64,
     /// The number of expired pending transfers.
     pub expiries: u64,
@@ -49,7 +49,7 @@ pub(crate) fn audit_loan_batch(book: &Book, first: u32) -> Vec<String> {
     book.loans().audit_loan_states(book.accounts(), first, AUDIT_BATCH_LOANS)
 }
 
-/// Audits a book that holds its entire journal, without refolding its loans.
+/// Audits a book that holds its entire journal, without recomputing its loans from their events.
 pub(crate) fn audit_book(book: &Book) -> Audit {
     BalanceRecount::default().add_tail_and_compare(book)
 }
@@ -423,7 +423,7 @@ impl BalanceRecount {
 }
 
 impl Shard {
-    /// Recomputes the whole journal and checks every invariant. Loans are not refolded;
+    /// Recomputes the whole journal and checks every invariant. Loans are not recomputed from their events;
     /// [`Shard::audit_loan_states`] does that.
     pub fn audit_sums(&self) -> Audit {
         let mut sealed = SealedAudit::new(self);

@@ -30,14 +30,14 @@ pub enum CheckpointWork {
 pub struct Checkpoint<'a> {
     /// The header, with any data that follows it.
     pub header: &'a [u8],
-    /// The checkpoint depends on the journal below this chunk.
+    /// The checkpoint depends on all journal chunks with a lower number than this.
     pub chunk: u32,
     /// Pages of tables outside the book. They replace all existing such pages.
     pub beside: &'a [(PageId, Vec<u8>)],
 }
 
-/// Starts a checkpoint with pages of these tables. Under behaviour version 1 a node may be rolled back to
-/// release 0.1.0, so the format must be one that it can read.
+/// Starts a checkpoint with pages of these tables. Under behaviour version 1 a node may be rolled back to release
+/// 0.1.0, so the format must be one that this older release can read.
 ///
 /// # Errors
 /// See [`PageStore::begin_draft`].

@@ -79,8 +79,8 @@ commands! {
     /// Creates accounts. Returns one outcome per event, in order.
     ///
     /// # Errors
-    /// A rejected event is reported as an outcome. A [`LedgerError`](crate::LedgerError) means that the command could not
-    /// be decided.
+    /// A rejected event is reported as an outcome. A [`LedgerError`](crate::LedgerError) means that the command as a
+    /// whole produced no outcomes.
     create_accounts(events: &[Account], now) -> Accounts(Vec<Outcome<CreateAccountStatus>>) {
         prepare_unchanged(Body::Accounts(events.to_vec()), now)
     }
@@ -134,7 +134,7 @@ commands! {
     loans(command: &LoanCommand, now) -> Loans(LoanReply) { prepare_loan_command(command, now) }
 
     /// Activates a deposit product, or applies operations on deposits, rules, holds, receivables and
-    /// customers. See [`prepare_agreement_command`](crate::agreements). Returns one outcome for the product, or one per
+    /// customers. See the [`agreements`](crate::agreements) module. Returns one outcome for the product, or one per
     /// operation.
     ///
     /// # Errors

@@ -41,8 +41,8 @@ const INDEX_OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct Options {
     /// The maximum number of commands queued for the log thread. Further callers block.
     pub queue_commands_max: usize,
-    /// The number of bytes logged since the last checkpoint that triggers the next one. A day-end is weighted
-    /// by its work. A restart replays at most twice this amount after a crash, and an eighth after the ledger
+    /// A checkpoint starts once this many bytes have been logged since the previous one. A day-end is weighted by its
+    /// work. A restart replays at most twice this amount after a crash, and at most an eighth of it after the ledger
     /// was dropped normally.
     pub checkpoint_bytes: u64,
     /// Whether to index transfers by reference and accounts by customer. Without the indexes, such queries

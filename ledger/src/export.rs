@@ -221,8 +221,8 @@ impl ExportStart {
         }
     }
 
-    /// Returns the first record of the range, or the start of the part that contains it if that part is
-    /// corrupt.
+    /// Returns the number of the range's first record. If that record is in a corrupt part of the journal, returns the
+    /// start of that part.
     fn first_record(&self, journal: Option<&Journal>) -> RecordNumber {
         journal.map_or(RecordNumber::ZERO, |journal| journal.numbers_at_timestamp(self.first).start)
     }

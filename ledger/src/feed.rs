@@ -310,8 +310,8 @@ impl PageBuilder {
         true
     }
 
-    /// Consumes a part of a non-money record, and adds the record at its last part. Returns `false` if the
-    /// page fills up before the record starts.
+    /// Consumes one part of a non-money record, and adds the whole record to the page after its last part. Returns
+    /// `false` if the page fills up before the record starts.
     fn push_non_money(&mut self, number: u64, record: &Transfer) -> bool {
         if !record.code.is_zero() {
             self.abandon_non_money();

@@ -1,7 +1,8 @@
 //! The files in which a large ledger stores its id indexes when it is closed, so that it opens sooner.
 //!
-//! They are a cache. The book compares each with the checkpoint, so a file may be stale, and one that is missing or corrupt is
-//! rebuilt. They are therefore neither synced nor replaced atomically, and no error in them fails the ledger.
+//! The files are a cache. The book compares each with the checkpoint, so a stale file is harmless, and one that is
+//! missing or corrupt is rebuilt. They are therefore neither synced nor replaced atomically, and no error in them fails
+//! the ledger.
 
 use fen_book::Book;
 use fen_book::snapshot::{IdIndexKind, StoredIndex, StoredIndexSource};
@@ -12,7 +13,7 @@ use std::sync::Arc;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes};
 
 const INDEX_DIRECTORY: &str = "ids";
-/// The last digit is the format version.
+/// The file signature. Its last digit is the format version.
 const MAGIC: [u8; 8] = *b"FENIDS01";
 /// The number of entries that are read or written at a time. They stay in the CPU cache for the checksum.
 const CHUNK_ENTRIES: usize = 1 << 15;
@@ -93,7 +94,7 @@ impl IndexFiles {
 }
 
 impl StoredIndexSource for IndexFiles {
-    /// Removes an unreadable file, so that it is written again when the ledger is closed.
+    /// Loads a stored index. Removes an unreadable file, so that it is written again when the ledger is closed.
     fn load(&self, kind: IdIndexKind) -> Option<StoredIndex<'static>> {
         let path = path_of(kind);
         let result = self.read(&path);

@@ -91,8 +91,8 @@ impl LogThread {
         }
     }
 
-    /// Returns the next command, or `None` when the channel closes. Settles the log once it is idle. An error
-    /// from settling also fails the next commit, so it is reported there.
+    /// Returns the next command, or `None` when the channel closes. Once the log is idle, appends the trailing write
+    /// that marks the last write as complete. If that fails, the next commit also fails and reports the error.
     fn next(&mut self, submissions: &Receiver<Submission>) -> Option<Submission> {
         match submissions.recv_timeout(TRAILING_WRITE_DELAY) {
             Ok(submission) => Some(submission),

@@ -111,7 +111,7 @@ impl<P: Past> IndexSource for CustomerIndexSource<'_, P> {
 /// Brings the indexes up to date. `should_continue` is called between units to decide whether to continue.
 ///
 /// # Errors
-/// Returns a [`IndexUpdateError`]. The call can be retried after any error.
+/// Returns an [`IndexUpdateError`]. The call can be retried after any error.
 pub fn feed(
     past: &impl Past,
     lookup: &Lookup,

@@ -34,7 +34,7 @@ const CHUNK_TREE_LEVEL: u32 = CHUNK_RECORDS.ilog2();
 /// The number of segment trees cached while proofs are built. Each takes 4 MiB.
 const CACHED_TREES_MAX: usize = 2;
 
-/// The data that a head includes in addition to the tree.
+/// The data that a history head includes in addition to the tree's size and root.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Content {
     /// Totals by ledger.

@@ -199,7 +199,8 @@ impl Recoverer {
 enum ReplayError {
     #[error("entry {index} follows entry {applied}")]
     Gap { index: u64, applied: u64 },
-    /// [`Command::of_log`] rejected the entry. Its released signature returns the reason as text.
+    /// [`Command::of_log`] rejected the entry. The reason is text, because that function's released signature returns
+    /// text.
     #[error("{reason}")]
     Undecodable { reason: String },
     #[error(transparent)]

@@ -92,7 +92,7 @@ impl Ledger {
         self.look(Book::portfolio)
     }
 
-    /// Returns the number of closed loans that have left memory. They are still found, and read from disk.
+    /// Returns the number of closed loans that were evicted from memory. Lookups still find them, by reading from disk.
     ///
     /// # Errors
     /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) if the ledger has stopped.

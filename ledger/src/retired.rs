@@ -1,5 +1,5 @@
-//! Gives the book access to its retired records, which are in the pages of a checkpoint. See
-//! [`fen_book::retirement`].
+//! Gives the book access to its retired records: inactive records that were evicted from memory and remain in the pages
+//! of a checkpoint. See [`fen_book::retirement`].
 
 use fen_book::retirement::{PageSource, PageSourceError};
 use fen_store::checkpoint::{CorruptionMarker, Generation, PAGE_BYTES, PageId};

@@ -19,7 +19,7 @@ pub(crate) struct Sealer {
     pub(crate) wake_maintenance: Sender<()>,
     /// Wakes the thread that feeds the secondary indexes.
     pub(crate) wake_indexer: Sender<()>,
-    /// Closed when the ledger closes.
+    /// The disk space monitor, which is closed together with the ledger.
     pub(crate) disk_space: DiskSpace,
 }
 

@@ -38,7 +38,8 @@ pub struct CheckpointHeader {
     pub book: Header,
 }
 
-/// The first checkpoint table number that belongs to the log owner rather than to the book.
+/// The first checkpoint table number that is reserved for the shard's owner, such as a cluster node, rather than for
+/// the book.
 pub const OTHER_TABLES: u16 = 256;
 
 /// The layout version that this release writes.
@@ -63,7 +64,7 @@ pub struct Shard {
     replay_from: SegmentNumber,
     next_to_seal: u32,
     day_end_work: DayEndWork,
-    /// The last applied entry at the last freeze, until that checkpoint is attached.
+    /// The index of the last applied entry at the last `freeze`. Cleared when that checkpoint is attached.
     frozen_at: Option<LogIndex>,
     marker: CorruptionMarker,
 }
@@ -146,7 +147,7 @@ impl Shard {
                 marker: store.corruption_marker(),
             });
         }
-        // The bytes after the header belong to the log owner.
+        // The bytes after the header belong to the shard's owner, such as a cluster node.
         let (header, _log_owner_data) = CheckpointHeader::read_from_prefix(store.header()).map_err(|_| {
             open_error(&"the checkpoint's header has the wrong size: it was written by another release")
         })?;
@@ -299,8 +300,8 @@ impl Shard {
         error.is_corruption() && self.repairer.as_ref().is_some_and(|repairer| repairer(error))
     }
 
-    /// During replay the journal is ahead of the book, so records that the book has not applied yet must not
-    /// be prefetched.
+    /// Loads the referenced records from the journal. During replay the journal is ahead of the book, so records that
+    /// the book has not applied yet must not be prefetched.
     fn prefetch_referenced(&self, referenced: &Named) -> Result<Prefetch, JournalError> {
         let mut prefetch = Prefetch::empty();
         let below = self.tail_start();

@@ -1,10 +1,10 @@
 //! Account statements: the paginated entries of a period, with the balance after each entry and the opening
 //! and closing balances.
 //!
-//! The book's thread supplies the entries that are still in memory (`near`). The caller's thread reads the
-//! rest from the journal (`finish`), starting at the page's first record. Periods are first converted to
-//! record numbers. The timestamp at which a business date ended is replicated state and the journal is
-//! immutable, so a closing balance is the same when read years later.
+//! The book's thread supplies the entries that are still in memory (`read_tail`). The caller's thread reads the rest
+//! from the journal (`finish`), starting at the page's first record. Periods are first converted to record numbers. The
+//! timestamp at which a business date ended is replicated state and the journal is immutable, so a closing balance is
+//! the same when read years later.
 //!
 //! **Invariants.** The cost of a page is proportional to its lines, plus at most one segment for each of the
 //! two balances. Corrupt parts of history are reported in [`Statement::faults`], and the entries after them

@@ -131,8 +131,8 @@ impl SealedAudit {
         *next = below.max(*next);
     }
 
-    /// Adds the newer records and compares the shard with the totals, without refolding its loans. Blocks the
-    /// shard's commands.
+    /// Adds the newer records and compares the shard with the totals, without recomputing its loans from their events.
+    /// Blocks the shard's commands.
     pub fn finish(&mut self, shard: &Shard) -> Audit {
         let position = shard.audit_position(self.known_accounts());
         self.accounts.extend(&position.new_accounts);

@@ -137,7 +137,8 @@ impl InterbankApi {
             ("GET", ["cards", ..]) | (_, ["cards", "messages"] | ["cards", _, "block"]) => {
                 (ApiRole::Cards, true)
             }
-            // A card processor must not choose the accounts that it can debit.
+            // Other card routes, such as registration, need the payments role: a card processor must not choose the
+            // accounts that it can debit.
             (_, ["cards", ..] | ["payee-verifications"]) => (ApiRole::Payments, true),
             ("GET", _) => (ApiRole::Viewer, false),
             _ => (ApiRole::Payments, false),

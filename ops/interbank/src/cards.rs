@@ -165,7 +165,8 @@ impl CardService {
         }
         let mut state = history.current_state();
         if state.reserved > 0 {
-            // A timeout gets a step only when the next message arrives.
+            // An expiry is recorded as a step only when the next message arrives, so check whether the reservation
+            // still exists.
             let ledger: &dyn Connection = &*self.registry.ledger;
             let pendings = ledger.account_position(card.account)?.map(|position| position.pendings);
             if !pendings.iter().flatten().any(|pending| pending.id == history.reservation) {

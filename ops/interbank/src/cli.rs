@@ -25,7 +25,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 const TOKEN_VARIABLE: &str = "FEN_INTERBANK_TOKEN";
-/// Long enough for a large file or list.
+/// The request timeout, long enough for a large payment file or sanctions list.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Exchanges payments with other banks.

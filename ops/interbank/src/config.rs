@@ -83,7 +83,7 @@ struct AccountsConfig {
     suspense: AccountSetting,
 }
 
-/// Either the two directories, or the five keys for HTTPS.
+/// The transport settings: either `inbox` and `outbox` for directories, or the other five keys for HTTPS.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TransportConfig {

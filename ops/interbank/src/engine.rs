@@ -80,7 +80,8 @@ pub(crate) struct PaymentEngine {
     position: PositionLimit,
     tracker: Mutex<PaymentTracker>,
     locks: PaymentLocks,
-    /// Shared from a posting until its state is stored, and exclusive while the position is reconciled.
+    /// Held shared from a posting until the payment's new state is stored, and exclusively while the settlement
+    /// position is reconciled.
     postings: RwLock<()>,
     message_permits: Arc<Semaphore>,
     outbox: mpsc::UnboundedSender<OutboundMessage>,
@@ -179,7 +180,7 @@ impl PaymentEngine {
             }
             lock_ignoring_poison(&engine.tracker).update(&payment, Some(0));
         }
-        // An outage must not end the service. Without a reading, each order reads the position itself.
+        // A ledger outage must not stop the service. If this read fails, each order reads the position itself.
         let _unavailable = engine.position.read(&engine.ledger).await;
         for message in engine.load_queued_messages(StoreTable::Outbox)? {
             engine.enqueue_message(message);
@@ -221,7 +222,7 @@ impl PaymentEngine {
         PaymentLock { locks: &self.locks, id, guard: Some(lock.lock_owned().await) }
     }
 
-    /// Locks a payment and completes its action, so that it can take an event.
+    /// Locks a payment and completes its pending action, so that an event can be applied to it.
     fn open(&self, id: PaymentId) -> EngineFuture<'_, PaymentEdit<'_>> {
         Box::pin(async move {
             let mut edit = self.lock_payment(id).await.into_edit(self.require_payment(id)?);
@@ -294,11 +295,11 @@ impl PaymentEngine {
 
     fn enqueue_message(&self, message: OutboundMessage) {
         self.counters.outbox.fetch_add(1, Ordering::Relaxed);
-        // Without a transport, the program is stopping, and the message stays in the store.
+        // The send fails only while the program is stopping. The message then stays in the store.
         let _stopping = self.outbox.send(message);
     }
 
-    /// Records that the clearing house has a message.
+    /// Records that a message was delivered to the clearing house.
     pub(crate) fn mark_delivered(&self, message: &OutboundMessage) {
         // If this commit is lost, the message is delivered again.
         self.store.commit(vec![StoreTable::Outbox.delete(message.hash.as_bytes())]);
@@ -369,7 +370,7 @@ impl PaymentEngine {
             compose::record_posting_result(payment, posting, (event, reason));
             self.apply(edit, event);
         }
-        // Screening changes nothing outside, so it shares a commit with the step before it.
+        // Screening has no external effects, so its result is committed together with the previous step.
         if edit.payment.state.pending_action() == Some(PaymentAction::Screen) {
             let (event, reason) = self.check_outgoing_clearance(&edit.payment)?;
             if let Some(reason) = &reason {
@@ -382,7 +383,8 @@ impl PaymentEngine {
         self.save(edit).await
     }
 
-    /// Records that the ledger rejects a posting that has no alternative, and returns the error for the retry.
+    /// Marks the payment as stalled because the ledger rejected a posting that has no alternative. Returns the error
+    /// that causes a retry.
     async fn record_stalled_posting(
         &self,
         edit: &mut PaymentEdit<'_>,

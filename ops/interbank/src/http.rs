@@ -93,7 +93,7 @@ pub(crate) async fn serve(
     tokio::spawn(async move {
         loop {
             let Ok((stream, peer)) = listener.accept().await else {
-                // For example, too many open files.
+                // Accepting a connection can fail temporarily, for example with too many open files.
                 tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                 continue;
             };
@@ -112,7 +112,7 @@ pub(crate) async fn serve(
     Ok(())
 }
 
-/// A connection with or without TLS. One type for both compiles the server once.
+/// A connection with or without TLS. Using one type for both means that the server code is compiled only once.
 trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}

@@ -1,5 +1,5 @@
-//! Identifiers. Every id that guards money is derived from what the payer or the clearing house sent, so a
-//! restart or a second instance derives the same one. **These derivations must never change.**
+//! Identifiers. Every id that prevents a duplicate payment or posting is derived from what the payer or the clearing
+//! house sent, so a restart or a second instance derives the same one. **These derivations must never change.**
 
 use crate::machine::PaymentPosting;
 use fen_book::TransferId;
@@ -26,7 +26,7 @@ pub(crate) struct ConsumedIds {
 }
 
 impl ConsumedIds {
-    /// Moves a posting on to its next id, and returns `false` if it has no other.
+    /// Advances a posting to its next transfer id. Returns `false` if the posting has no further id.
     pub(crate) fn try_advance(&mut self, posting: PaymentPosting) -> bool {
         use PaymentPosting as P;
         let count = match posting {
@@ -54,7 +54,8 @@ fn derive_uuid(parts: &[&[u8]]) -> u128 {
 }
 
 impl PaymentId {
-    /// Returns the id of an order. It does not depend on the scheme, so an order cannot be paid through two.
+    /// Returns the payment id for an order. It does not depend on the scheme, so an order cannot be paid through two
+    /// schemes.
     pub(crate) fn for_order(order_id: &str) -> Self {
         Self(derive_uuid(&[b"fen-interbank order", order_id.as_bytes()]))
     }

@@ -15,11 +15,12 @@ use fen_book::{
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// Transfer codes, in the order of `PaymentKind`, and for moves between a customer and the bank's accounts.
+/// The first of the payments' transfer codes, which follow the order of `PaymentKind`. The next two constants are the
+/// codes for transfers between a customer and the bank's own accounts.
 const FIRST_PAYMENT_CODE: u16 = 9_730;
 const IN_DOUBT_TRANSFER_CODE: u16 = 9_734;
 const ASSIGNMENT_TRANSFER_CODE: u16 = 9_735;
-/// The code of the settlement account, if the program opens it. The other two accounts follow.
+/// The code of the settlement account, if the program opens it. The other two accounts have the next two codes.
 const FIRST_ACCOUNT_CODE: u16 = 9_730;
 
 /// The facts about a loan that payments need.
@@ -61,7 +62,7 @@ impl SchemeLedger {
                 if account.ledger != self.currency || account.flags.intersects(limits) {
                     return invalid("it must be in the scheme's currency and without a balance limit");
                 }
-                // A standby must still take over, so that the other payments continue.
+                // Only log the error: a standby instance must still take over, so that the other payments continue.
                 if account.flags.contains(AccountFlags::CLOSED) {
                     tracing::error!(%id, "the account is closed; payments that need it stall or are rejected");
                 }
@@ -178,7 +179,8 @@ impl SchemeLedger {
             }
             (P::Void | P::VoidCover, S::PendingTransferAlreadyPosted) => PaymentEvent::AlreadyPosted,
             _ if exists && posting != P::Reserve => PaymentEvent::Done,
-            // Booking in place of a cover that is still open would leave it reserved for ever.
+            // The cover (the bank's own reservation) may still be open. A direct transfer in its place would leave it
+            // reserved forever.
             (P::PostCover, _)
                 if ![S::PendingTransferAlreadyVoided, S::PendingTransferNotFound].contains(&status) =>
             {
@@ -186,7 +188,8 @@ impl SchemeLedger {
             }
             _ => PaymentEvent::Refused,
         };
-        // The other bank must not be told that the customer's account is closed if the bank's own is.
+        // If the closed account is the bank's own, do not report to the other bank that the customer's account is
+        // closed.
         let own_account_closed = if payment.kind.is_outgoing() {
             S::CreditAccountAlreadyClosed
         } else {

@@ -21,9 +21,9 @@
 //!   delivered at least once.
 //! - Other events are applied only to a state without an action.
 //!
-//! **Invariants.** Time never ends doubt; only the clearing house does. A settlement that it reports is booked
-//! in every case, even after it reported a rejection. The payer is debited either by posting the reservation or
-//! by a collection, and a collection starts only after the reservation has been voided.
+//! **Invariants.** A timeout never resolves a payment in doubt; only the clearing house does. A settlement that it
+//! reports is booked in every case, even after it reported a rejection. The payer is debited either by posting the
+//! reservation or by a collection, and a collection starts only after the reservation has been voided.
 
 use serde::{Deserialize, Serialize};
 
@@ -47,9 +47,9 @@ pub enum PaymentPhase {
     Voiding,
     /// The bank's account for payments in doubt is reserving the amount.
     Covering,
-    /// The payer's reservation is being voided, because the scheme's time is up.
+    /// The payer's reservation is being voided, because the scheme's deadline for releasing the funds has passed.
     Restoring,
-    /// In doubt at the bank's own risk.
+    /// Still in doubt, but the payer's funds were released, so the bank bears the risk.
     Restored,
     /// Settled late; the bank's reservation is being posted.
     PostingCover,
@@ -115,7 +115,7 @@ pub struct PaymentState {
     /// The number of rejected collections or assignments. The ledger consumes a rejected id, so each attempt
     /// has its own.
     pub attempt: u32,
-    /// Whether the clearing house may know the payment.
+    /// Whether the payment may have reached the clearing house.
     pub is_known: bool,
     /// Whether an incoming payment was already settled when it arrived, as a return is.
     pub is_presettled: bool,
@@ -153,25 +153,26 @@ pub enum PaymentEvent {
 /// A ledger transfer of a payment. Together with the payment's id it determines the transfer's id.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum PaymentPosting {
-    /// Reserves payer to settlement account, or settlement account to payee.
+    /// Reserves a transfer from the payer to the settlement account, or from the settlement account to the payee.
     Reserve,
     /// Posts that reservation.
     Post,
     /// Voids that reservation.
     Void,
-    /// Reserves in-doubt account to settlement account.
+    /// Reserves the cover: a transfer from the in-doubt account to the settlement account, which replaces the payer's
+    /// reservation.
     Cover,
     /// Posts the cover.
     PostCover,
     /// Voids the cover.
     VoidCover,
-    /// Transfers in-doubt account to settlement account. It shares its id with [`Self::PostCover`].
+    /// Transfers from the in-doubt account to the settlement account. It shares its id with [`Self::PostCover`].
     Book,
-    /// Transfers payer to in-doubt account.
+    /// Transfers from the payer to the in-doubt account. The field is the attempt number.
     Collect(u32),
-    /// Transfers settlement account to suspense account.
+    /// Transfers from the settlement account to the suspense account.
     Suspend,
-    /// Transfers suspense account to payee.
+    /// Transfers from the suspense account to the payee. The field is the attempt number.
     Assign(u32),
     /// Repays the loan from the payee's account.
     Repay,
@@ -191,9 +192,9 @@ pub enum PaymentAction {
 pub enum PhaseMessage {
     /// The credit transfer or return itself.
     Payment,
-    /// A positive answer to an incoming payment.
+    /// The acceptance of an incoming payment.
     Acceptance,
-    /// A negative answer to an incoming payment.
+    /// The rejection of an incoming payment.
     Rejection,
 }
 
@@ -306,7 +307,7 @@ fn next_outgoing_state(state: PaymentState, event: PaymentEvent) -> Option<Payme
     Some(match (state.phase, event) {
         (P::Reserving, E::Done) | (P::Held, E::Retry) => state.with_phase(P::Screening),
         (P::Reserving, E::Refused) | (P::Voiding | P::VoidingCover, E::Done) => state.with_phase(P::Rejected),
-        // The ledger remembers a payment that the journal does not.
+        // The ledger already has this payment's reservation, although the journal has no record of the payment.
         (P::Reserving, E::AlreadyVoided) => known.with_phase(P::Rejected),
         (P::Reserving | P::Releasing, E::AlreadyPosted) | (P::Posting | P::Collecting, E::Done) => {
             known.with_phase(P::Settled)

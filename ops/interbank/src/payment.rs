@@ -117,7 +117,8 @@ pub(crate) struct PaymentRecall {
     pub(crate) requested_ms: i64,
 }
 
-/// A clerk's proposal to end doubt without a message, which a second clerk must confirm.
+/// A clerk's proposed outcome for a payment in doubt, without a message from the clearing house. A second clerk must
+/// confirm it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct ProposedOutcome {
     pub(crate) is_settled: bool,
@@ -176,9 +177,10 @@ pub(crate) struct PaymentFollowUp {
     pub(crate) proposal: Option<ProposedOutcome>,
     /// Whether money in suspense waits only for screening, and then goes to the payment's account.
     pub(crate) awaits_screening: bool,
-    /// The ids of messages that were rejected as duplicates. A status for one is not about this payment.
+    /// The ids of messages that were rejected as duplicates. A status for such a message does not apply to this
+    /// payment.
     pub(crate) duplicates: Vec<String>,
-    /// The ledger's rejection of a transfer that the payment cannot do without, until a retry succeeds.
+    /// The reason why the ledger rejected a transfer that the payment requires. Cleared when a retry succeeds.
     pub(crate) stalled: Option<String>,
     pub(crate) consumed_ids: ConsumedIds,
 }

@@ -100,7 +100,7 @@ fn parse_orders_and_latest_date(bytes: &[u8]) -> Result<(Vec<OrderRequest>, Stri
     }
 }
 
-/// Reads an element whose path continues `Dbtr` or `Cdtr`.
+/// Sets a party's field from an element below `Dbtr` or `Cdtr`.
 fn set_party_field(party: &mut PaymentParty, field: &str, text: &str) {
     match field {
         "/Nm" => text.clone_into(&mut party.name),

@@ -1,9 +1,9 @@
 //! The limit of the settlement position.
 //!
 //! The program enforces the limit, not the ledger: a payment that the clearing house has settled must be posted
-//! whatever the position is. An order is admitted against a recent reading of the settlement account, less
-//! everything admitted that the reading may not include. The estimate is never too high, and an order is
-//! rejected only after a reading that is newer than the order.
+//! whatever the position is. An order is admitted against a recent reading of the settlement account's balance, less
+//! all admitted payments that the reading may not include. The estimate is never too high, and an order is rejected
+//! only after a reading that is newer than the order.
 
 use crate::error::InterbankError;
 use crate::ids::PaymentId;

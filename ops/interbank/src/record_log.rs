@@ -14,7 +14,7 @@ use fen_book::{
 use fen_connection::{Connection, ConnectionError};
 use sha2::{Digest as _, Sha256};
 
-/// The number of positions after a record in which the next one must be.
+/// The maximum distance, in positions, from one record to the next.
 const POSITION_GAP_MAX: u64 = 8;
 /// The number of positions in the first lookup. It suffices for most logs.
 const LOOKUP_WINDOW_MIN: u64 = 2 * POSITION_GAP_MAX;
@@ -91,7 +91,8 @@ impl RecordLog {
         Self { name, customer, next: 0 }
     }
 
-    /// A cluster routes a transfer between the bank's own accounts by the exclusive or of its id's halves.
+    /// Returns the transfer id of the record at a position. A cluster routes a transfer between the bank's own accounts
+    /// by the XOR of its id's halves, so the halves are chosen to give `customer`.
     fn id(&self, position: u64) -> TransferId {
         let (hash, _) =
             split_high_low(hash_fields(&[b"record", &self.name.to_be_bytes(), &position.to_be_bytes()]));

@@ -161,7 +161,7 @@ impl ScreeningState {
 pub struct ScreeningService {
     config: ScreeningConfig,
     bank: ScreenedBank,
-    /// Locked while the lists change, and before `state`.
+    /// Locked while the lists change. Always locked before `state`.
     registry: Mutex<ListRegistry>,
     state: Mutex<ScreeningState>,
     cases: Mutex<CaseStore>,
@@ -245,7 +245,7 @@ impl ScreeningService {
         let customer = parties.account.map(|account| account_customer_number(account.get()));
         let state = lock_ignoring_poison(&self.state);
         let Ok(lists) = self.valid_lists(&state, now) else { return Ok(ScreeningVerdict::NoList) };
-        // The second day leaves time for the daily rescreening to finish.
+        // Accept a rescreening up to two days old, which leaves time for the daily one to finish.
         let is_screened = |customer| {
             state
                 .recent_rescreening(2, now)
@@ -277,7 +277,7 @@ impl ScreeningService {
         let registry = lock_ignoring_poison(&self.registry);
         let may_restart = !self.config.required_lists.is_empty();
         let changed = registry.apply_list_change(&self.bank, &ListChange { name, file, caller, may_restart });
-        // After any other error, the ledger may have the change.
+        // After any other error, the ledger may still have recorded the change, so reload the lists.
         if !matches!(changed, Err(ApiError::Invalid(_) | ApiError::NotFound(_) | ApiError::Conflict(_))) {
             self.reload_lists(&registry);
         }

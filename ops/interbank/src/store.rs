@@ -1,8 +1,9 @@
 //! The state directory: a key-value store for messages and payments.
 //!
-//! `journal` holds the data, with [encrypted](crate::cipher) values. Keys are only ids and hashes. `index` maps each key to the place of its latest value, and is rebuilt from the
-//! journal if it is missing. Recent changes are looked up in memory until a background thread has moved them to
-//! the index, so memory use does not grow with the number of payments.
+//! `journal` holds the data, with [encrypted](crate::cipher) values. Keys are only ids and hashes. `index` maps each
+//! key to the location of its latest value, and is rebuilt from the journal if it is missing. Recent changes are looked
+//! up in memory until a background thread has moved them to the index, so memory use does not grow with the number of
+//! payments.
 //!
 //! **Invariants.** The writes of one commit are atomic. Commits become durable, and then visible, in the order of
 //! their calls; concurrent ones share a flush. After a failed write, every later commit fails.
@@ -44,7 +45,7 @@ pub(crate) fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A key space. The numbers are stored.
+/// A key space. The discriminants are stored on disk.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum StoreTable {
     /// Messages by hash.
@@ -240,7 +241,8 @@ impl PaymentStore {
 
     /// Returns the end of the part of the journal that was written before `before_ms` and can be deleted, if any.
     pub(crate) fn expired_journal_end(&self, before_ms: i64, now_ms: i64) -> io::Result<Option<u64>> {
-        // Without this, the last segment of an idle service would never end.
+        // The empty append starts a new segment if the last one is old. Otherwise an idle service's last segment would
+        // never expire.
         self.files.append(&mut lock_ignoring_poison(&self.files.end), &[], now_ms)?;
         Ok(self.files.journal.expired_segments_end(before_ms))
     }
@@ -316,7 +318,7 @@ impl StoreFiles {
         recent.map_or_else(|| self.indexed_location(key), Ok)
     }
 
-    /// Makes entries durable, and then visible. After a failure, the store has failed.
+    /// Makes entries durable, and then visible. An error puts the store in its failed state.
     fn append(&self, end: &mut u64, entries: &[u8], now_ms: i64) -> io::Result<()> {
         if let Some(failure) = self.failure.get() {
             return Err(io::Error::other(failure.clone()));
@@ -362,7 +364,7 @@ impl StoreFiles {
         Ok(())
     }
 
-    /// Moves the recent changes to the index. After a failure, the store has failed.
+    /// Moves the recent changes to the index. An error puts the store in its failed state.
     fn update_index(&self) -> io::Result<()> {
         let mut indexed = lock_ignoring_poison(&self.indexed);
         let (moving, end) = {
@@ -375,7 +377,7 @@ impl StoreFiles {
         };
         let write = || -> io::Result<()> {
             moving.iter().try_for_each(|(key, location)| write_index_entry(&self.index, key, *location))?;
-            // The position may reach the disk only after the changes that it covers.
+            // Flush first: the indexed position must not reach the disk before the changes that it covers.
             self.index.flush()?;
             self.index.insert(INDEXED_POSITION_KEY, &end.to_le_bytes()[..])?;
             Ok(self.index.flush().map(drop)?)

@@ -1,4 +1,4 @@
-//! The payments that still need something: their timers, and the work lists of staff.
+//! Tracks the payments that need further action: their timers, and the work lists for staff.
 
 use crate::ids::PaymentId;
 use crate::machine::PaymentPhase;

@@ -212,7 +212,7 @@ impl Model for LifeCycle {
                 actions.extend([E::Timeout, E::RestoreDue, E::Retry, E::Refused].map(Move::Apply));
                 actions.extend(assignments.map(Move::Apply));
                 actions.extend(world.has_settled.then_some(Move::Apply(E::Settled)));
-                // After a faulty house has settled, its earlier rejection can still arrive.
+                // After a faulty clearing house has settled, its earlier rejection can still arrive.
                 actions.extend(world.has_rejected.then_some(Move::Apply(E::Rejected)));
             }
         }

@@ -38,7 +38,8 @@ impl LoanWithAccount {
 }
 
 impl DocumentSource<'_> {
-    /// Looks up a loan for a letter about its instalments, which a write-off has closed.
+    /// Looks up a loan for a letter about its instalments. Returns an error if the loan is written off, because a
+    /// write-off closes the instalments.
     pub(crate) fn loan_not_written_off(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
         let entry = self.fetch_loan_with_account(number)?;
         if entry.loan.state == "written_off" {

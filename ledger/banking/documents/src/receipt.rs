@@ -103,7 +103,8 @@ impl DocumentSource<'_> {
         })
     }
 
-    /// Returns the amount paid. A loan event has one posting for each component, and the first has its id.
+    /// Returns the amount paid. A loan event has one posting for each component, and its first posting has the event's
+    /// id.
     fn amount_paid(&self, transfer: &Transfer) -> Result<u128, DocumentError> {
         const POSTINGS_MAX: u32 = 64;
         if !is_first_posting_of_loan_event(transfer) || !transfer.flags.contains(TransferFlags::LINKED) {
@@ -125,7 +126,7 @@ impl DocumentSource<'_> {
         })
     }
 
-    /// Returns whether a posting belongs to a loan event that was reversed, which removes it from its loan.
+    /// Returns whether a posting belongs to a loan event that was reversed. A reversal removes the event from its loan.
     fn is_reversed_loan_event(&self, transfer: &Transfer) -> Result<bool, DocumentError> {
         const POSTINGS_MAX: u32 = 8_000;
         let is_reversible = !matches!(loan_posting(transfer), Some("reversed" | "day-end"));
@@ -150,7 +151,7 @@ impl DocumentSource<'_> {
     fn find_reversal(&self, transfer: &Transfer) -> Result<Option<Transfer>, DocumentError> {
         let mut ids: Vec<TransferId> =
             (0..REVERSAL_ATTEMPTS_MAX).map(|rejected| further_reversal_id(transfer.id, rejected)).collect();
-        // The reversal of a loan event that was given no id has the complement of the event's.
+        // If the reversal of a loan event was given no id, its id is the bitwise complement of the event's id.
         ids.extend(loan_posting(transfer).map(|_| TransferId::new(!transfer.id.get())));
         Ok(self.connection.transfers(ids)?.into_iter().flatten().next())
     }

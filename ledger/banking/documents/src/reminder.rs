@@ -82,8 +82,8 @@ impl DocumentSource<'_> {
         Ok(document)
     }
 
-    /// Returns whether day-end is known to collect all arrears of a takings loan once they are paid in. It uses no
-    /// overdraft and no reserved or held funds, so the balance must already cover those.
+    /// Returns whether day-end is known to collect all arrears of a takings loan once they are paid in. Day-end uses no
+    /// overdraft and no reserved or held funds, so the balance must already cover all reservations and holds.
     fn collects_takings_arrears(&self, id: AccountId) -> Result<bool, DocumentError> {
         let Some(account) = self.find_account_if_open(id)? else { return Ok(false) };
         let agreements = match self.connection.run_report(report_query::Rules(vec![id])) {

@@ -17,7 +17,7 @@ pub(super) struct ApiCaller<'a> {
 
 impl<'a> ApiCaller<'a> {
     fn from_token(users: &'a [ApiUser], token: &str) -> Option<Self> {
-        // The comparison's timing can reveal only something about a hash.
+        // Hashes are compared rather than tokens, so the timing can reveal only something about a hash.
         let hash = ids::sha256_hex(token.as_bytes());
         users.iter().find(|user| user.token_sha256 == hash).map(|user| Self { user, token: token.to_owned() })
     }
@@ -64,7 +64,7 @@ impl<'a> ApiCaller<'a> {
         Err(InterbankError::Forbidden(format!("{} does not have the role {role}", self.name())))
     }
 
-    /// Returns the value that proves that a form comes from one of this user's pages.
+    /// Returns the CSRF token, which proves that a form comes from one of this user's pages.
     pub(super) fn csrf_token(&self) -> String {
         ids::sha256_hex(format!("form\0{}", self.token).as_bytes())
     }

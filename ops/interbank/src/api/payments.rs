@@ -22,7 +22,7 @@ fn parse<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<T, InterbankErro
     serde_json::from_slice(body).map_err(|error| InterbankError::invalid("body", error))
 }
 
-/// Returns the list with a name, or `None` for all payments.
+/// Returns the work list with this name, or `None` for all payments.
 pub(super) fn parse_work_list(name: &str) -> Result<Option<WorkList>, InterbankError> {
     match WorkList::ALL.into_iter().find(|(_, other, _)| *other == name) {
         Some((list, ..)) => Ok(Some(list)),

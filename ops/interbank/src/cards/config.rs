@@ -24,7 +24,7 @@ struct CategoryRule {
     categories: Vec<Categories>,
     #[serde(default)]
     deny: bool,
-    /// In minor units.
+    /// The maximum amount of one transaction, in minor units.
     transaction_max: Option<u64>,
     expiry_seconds: Option<NonZeroU32>,
 }

@@ -212,7 +212,8 @@ impl<'a> TransactionHistory<'a> {
         Err(ApiError::Unavailable("the ledger rejected every way to book the message".to_owned()))
     }
 
-    /// Executes a message unless it has a step. Returns its entry, and whether it had one already.
+    /// Executes a message unless a step for it is already recorded. Returns the step with the resulting state, and
+    /// whether the message is a duplicate.
     pub(super) fn execute(
         &mut self,
         message: CardMessage,

@@ -198,7 +198,8 @@ fn results_and_balances_follow_the_model() {
         for (index, message) in messages.iter().enumerate() {
             match rng.random_below(24) {
                 0 | 1 => {
-                    // No multiple of this is the timeout, so the ledger's nanoseconds do not matter.
+                    // The timeout is not a multiple of this wait, so the ledger clock's extra nanoseconds cannot affect
+                    // an expiry.
                     bank.wait(60);
                     model.wait(60);
                 }

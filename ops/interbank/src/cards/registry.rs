@@ -20,7 +20,7 @@ use std::sync::{Arc, Mutex};
 const CARD_RECORD_CODE: u16 = 9_700;
 const SETTLEMENT_ACCOUNT_CODE: u16 = 9_700;
 const SUSPENSE_ACCOUNT_CODE: u16 = 9_701;
-/// The number of cached registrations at which the cache starts again.
+/// The number of cached registrations at which the cache is cleared.
 const CACHED_CARDS_MAX: usize = 1_000_000;
 /// The number of conflicts with other writers after which a request fails.
 pub(super) const CONFLICT_ATTEMPTS_MAX: usize = 64;
@@ -36,7 +36,7 @@ pub(super) struct BankCardAccounts {
 
 impl BankCardAccounts {
     pub(super) fn for_currency(currency: Currency) -> Self {
-        // The last byte matches no control, clearing or general ledger account.
+        // The last byte, 0xfc, keeps these ids distinct from those of control, clearing and general ledger accounts.
         let id = |purpose: u128| {
             AccountId::new(
                 u128::from(u64::MAX) << 64 | u128::from(currency.number()) << 12 | purpose << 8 | 0xfc,
@@ -45,7 +45,7 @@ impl BankCardAccounts {
         Self { settlement: id(1), suspense: id(2) }
     }
 
-    /// Opens the accounts unless they exist. Opening needs more rights than looking up, so it comes second.
+    /// Opens the accounts unless they exist. Looks them up first, because opening needs more permissions than a lookup.
     fn open(ledger: &dyn Connection, currency: Currency) -> Result<(), ApiError> {
         let Self { settlement, suspense } = Self::for_currency(currency);
         for (id, code) in [(settlement, SETTLEMENT_ACCOUNT_CODE), (suspense, SUSPENSE_ACCOUNT_CODE)] {
@@ -107,7 +107,7 @@ impl CardState {
         })
     }
 
-    /// Returns a transfer of nothing from the suspense account to the settlement account.
+    /// Returns a zero-amount transfer from the suspense account to the settlement account.
     pub(super) fn zero_amount_transfer(&self, code: u16) -> Transfer {
         let accounts = BankCardAccounts::for_currency(self.currency);
         Transfer {

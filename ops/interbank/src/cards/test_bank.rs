@@ -26,7 +26,7 @@ const CASH_ACCOUNT: u128 = 1;
 /// The account of the cards `tok_any`, which has no rules, and `tok_meals`.
 pub(super) const CARDHOLDER_ACCOUNT: u128 = 1_001;
 
-/// An event at a write to the ledger.
+/// A fault that is injected into a write to the ledger.
 pub(super) enum WriteFault {
     None,
     /// The process dies before the write reaches the ledger.

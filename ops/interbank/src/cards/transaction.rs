@@ -136,8 +136,8 @@ impl CardTransaction {
         }
     }
 
-    /// Returns the ways to execute a message, best first. Each is tried if the ledger rejects the one before. A request
-    /// has one plan, and is declined if that is rejected.
+    /// Returns the plans for executing a message, best first. Each is tried if the ledger rejects the previous one. An
+    /// authorisation or increment has one plan, and is declined if the ledger rejects it.
     pub(super) fn candidate_plans(
         &self,
         message: CardMessage,
@@ -184,7 +184,8 @@ impl CardTransaction {
                 vec![plan(next.capturable_amount().min(self.reserved), 0, 0, 0), unchanged]
             }
             CardMessageKind::Refund => {
-                // The cardholder gets no refund of what they have not paid.
+                // The refund first repays what the suspense account paid, because the cardholder was never debited for
+                // that.
                 let unpaid = amount.min(self.suspense_debits.saturating_sub(self.suspense_credits));
                 vec![plan(self.reserved, 0, amount - unpaid, unpaid), plan(self.reserved, 0, 0, amount)]
             }

@@ -75,7 +75,7 @@ impl PaymentEngine {
         tokio::spawn(async move {
             let mut delay = RETRY_DELAY_MIN;
             while let Err(error) = engine.process_inbound_message(&hash, &bytes).await {
-                // A message that waits for one shard must not keep others out.
+                // Release the permit, so that a message that waits for one shard does not block other messages.
                 if permit.take().is_some() {
                     tracing::warn!(hash, %error, "cannot process a message; retrying");
                 }
@@ -142,7 +142,7 @@ impl PaymentEngine {
         error: &iso::ReadError,
     ) -> Result<(), InterbankError> {
         self.record_rejected_message(hash, error.code(), &error.to_string());
-        // Two parties that reject each other's rejections would never stop.
+        // Do not reject a status or a rejection: two parties that reject each other's rejections would loop forever.
         if matches!(
             error.message_name.as_deref().and_then(Kind::from_message_name),
             Some(Kind::Status | Kind::Rejection)
@@ -167,13 +167,14 @@ impl PaymentEngine {
         Ok(found)
     }
 
-    /// Returns the payment of one of the kinds that a message refers to, unless that is ambiguous.
+    /// Returns the payment that a message refers to, among payments of the given kinds. Returns `None` if there is no
+    /// match or the reference is ambiguous.
     pub(super) fn find_referenced_payment(
         &self,
         original: &iso::OriginalReference,
         kinds: &[PaymentKind],
     ) -> Result<Option<PaymentRecord>, InterbankError> {
-        // Each message of this bank has one transaction, and the same id.
+        // Each message that this bank sends has one transaction, whose id equals the message id.
         let mut found = self.find_payments_by_transaction_id(
             original.transaction_id.as_ref().unwrap_or(&original.message_id),
         )?;

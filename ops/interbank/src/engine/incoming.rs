@@ -140,7 +140,7 @@ impl PaymentEngine {
             return Ok(Some(PaymentReason::new(reason::INCORRECT_ACCOUNT, "there is no such account")));
         };
         if let Some(loan) = referenced_loan_id(&payment.terms) {
-            // A text must not divert a payment from one customer to another.
+            // A loan reference in the payment's text must not divert the payment from one customer to another.
             let facts = self.ledger.fetch_loan_facts(loan).await?;
             if let Some(facts) =
                 facts.filter(|facts| facts.is_repayable && [facts.account, suspense].contains(&account))

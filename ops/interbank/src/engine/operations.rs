@@ -119,7 +119,8 @@ impl PaymentEngine {
         Ok(())
     }
 
-    /// Ends doubt on the clearing house's word, given outside the scheme, once two users agree.
+    /// Resolves a payment in doubt with an outcome that the clearing house confirmed outside the scheme's messages. Two
+    /// users must agree on the outcome.
     fn resolve_in_doubt_payment(
         &self,
         edit: &mut PaymentEdit<'_>,

@@ -18,7 +18,7 @@ const ORDER_ID_BYTES_MAX: usize = 256;
 pub(crate) struct OrderRequest {
     /// The idempotency key. With `loan`, the default is `loan-` and the loan's id.
     pub(crate) id: Option<String>,
-    /// With `loan`, the default is the amount disbursed.
+    /// The amount to pay. With `loan`, the default is the amount disbursed.
     pub(crate) amount: Option<String>,
     pub(crate) currency: Option<String>,
     pub(crate) debtor: PaymentParty,
@@ -30,7 +30,7 @@ pub(crate) struct OrderRequest {
     pub(crate) loan: Option<String>,
 }
 
-/// Removes the spaces and lower case with which people write an IBAN.
+/// Normalises an IBAN as people write it: removes spaces and converts it to upper case.
 pub(super) fn normalize_account_number(text: &str) -> String {
     let compact = text.split_whitespace().collect::<String>().to_ascii_uppercase();
     if values::iban_account(&compact).is_ok() { compact } else { text.trim().to_owned() }

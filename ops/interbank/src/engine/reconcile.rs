@@ -1,6 +1,6 @@
 //! Compares the clearing house's statements with the payments and with the settlement account.
 //!
-//! A booked entry is proof of settlement, so it ends doubt. A statement (camt.053) is checked in both
+//! A booked entry is proof of settlement, so it resolves a payment in doubt. A statement (camt.053) is checked in both
 //! directions: each entry must be a posted payment, and each posted payment must be an entry.
 
 use super::inbound::{MessageSource, newest_first_key};
@@ -15,10 +15,10 @@ use serde_json::{Value, json};
 use std::collections::HashSet;
 use std::time::Duration;
 
-/// The number of differences that a report lists. It counts all.
+/// The maximum number of differences that a report lists. The report's count includes all of them.
 const LISTED_DIFFERENCES_MAX: usize = 1_000;
-/// A cross-shard posting reaches the settlement account after it is acknowledged, so a balance that differs is
-/// read again.
+/// The maximum number of reads of the settlement balance. A cross-shard posting reaches the settlement account only
+/// after it is acknowledged, so a balance that differs is read again.
 const BALANCE_READ_ATTEMPTS: u32 = 4;
 const BALANCE_RETRY_DELAY: Duration = Duration::from_millis(250);
 

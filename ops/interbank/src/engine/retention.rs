@@ -30,7 +30,7 @@ impl PaymentEngine {
         }
     }
 
-    /// Deletes what has not changed for `days` and is no longer needed. It blocks.
+    /// Deletes the records that have not changed for `days` and are no longer needed. Blocks the thread.
     pub(super) fn delete_expired_records(&self, days: u16, now_ms: i64) -> Result<(), InterbankError> {
         let Some(end) = self.store.expired_journal_end(now_ms - i64::from(days) * DAY_MS, now_ms)? else {
             return Ok(());

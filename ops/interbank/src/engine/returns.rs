@@ -200,7 +200,7 @@ impl PaymentEngine {
             self.commit(&mut edit).await?;
             self.stage_status_response(&mut edit);
             self.commit(&mut edit).await?;
-            // A payer who still owes the payment now has the money for it.
+            // If the payer still owes the original payment, the return has provided the funds, so retry the collection.
             match original.as_mut() {
                 Some(original) if original.payment.state.phase == PaymentPhase::Owed => {
                     self.apply(original, PaymentEvent::Retry);

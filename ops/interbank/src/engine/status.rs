@@ -28,7 +28,7 @@ impl PaymentEngine {
         found.pop().ok_or_else(|| InterbankError::NotFound(format!("there is no payment {text}")))
     }
 
-    /// Returns the payments of a list, or of all if there is none, in the order of their ids.
+    /// Returns the payments on a work list, or all payments if no list is given, in the order of their ids.
     pub(crate) fn list_payments(
         &self,
         list: Option<WorkList>,

@@ -111,7 +111,7 @@ async fn payer_is_restored_and_then_owes_a_late_settlement() {
         [ANN_ACCOUNT, IN_DOUBT_ACCOUNT].map(|id| bank.posted_and_reserved(id)),
         [(100_000, 0), (0, 80_000)]
     );
-    // Neither time nor the rejection of a duplicate ends the doubt.
+    // Neither a timeout nor the rejection of a duplicate resolves a payment in doubt.
     assert_eq!(bank.expire_deadlines("rent").await.status_name(), "in_doubt");
     assert_eq!(bank.receive_status_report("rent", Some("AM05")).await.status_name(), "in_doubt");
     assert_eq!(bank.engine().status_json().unwrap()["in_doubt"], 1);
@@ -186,7 +186,7 @@ async fn payment_stalls_while_an_account_of_the_bank_is_closed_and_then_posts_on
     assert_eq!(bank.payment_after_action("T1").await.status_name(), "suspense");
     assert_eq!(bank.engine().status_json().unwrap()["stalled"], 0);
 
-    // Without the journal, the ids that were posted are found again.
+    // After the journal is lost, the engine derives the same transfer ids and finds them posted.
     bank.restart_with_empty_state().await;
     bank.submit_sample_order("rent", "100.00").await;
     bank.receive_incoming_payment("T1", 404, 700, "unknown payee").await;

@@ -106,11 +106,11 @@ impl PaymentEngine {
             && (accepts || payment.state.is_rejected())
     }
 
-    /// Returns when the payment must be looked at again.
+    /// Returns the time at which the payment's timer must next fire.
     pub(super) fn next_deadline_ms(&self, payment: &PaymentRecord) -> Option<i64> {
         let now = now_ms();
         if payment.state.pending_action().is_some() {
-            // The task that holds the lock is about to perform it.
+            // The task that holds the payment's lock is about to perform the pending action.
             return Some(now + 5 * SECOND_MS);
         }
         let polls = payment.state.phase == PaymentPhase::Held
@@ -144,7 +144,7 @@ impl PaymentEngine {
         Ok(())
     }
 
-    /// Applies the first thing that is due, and returns whether there was one.
+    /// Handles the first deadline that has passed, and returns whether there was one.
     pub(super) fn apply_first_due_deadline(
         &self,
         edit: &mut PaymentEdit<'_>,

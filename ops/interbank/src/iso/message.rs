@@ -141,7 +141,7 @@ impl IsoMessageKind {
 /// A credit transfer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CreditTransfer {
-    /// The id between the sender and the receiver of this message.
+    /// The id that only the sender and the receiver of this message use for the transfer.
     pub instruction_id: Option<String>,
     /// The debtor's id for the payment.
     pub end_to_end_id: String,

@@ -1,4 +1,4 @@
-//! Finds the message in a document or envelope, and converts it to a [`IsoMessage`].
+//! Finds the message in a document or envelope, and converts it to an [`IsoMessage`].
 
 use super::error::{ReadError, ReadErrorKind};
 use super::fields::{ID_LENGTH_MAX, ReadResult, fallback_transaction_id};

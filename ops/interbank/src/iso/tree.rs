@@ -36,7 +36,7 @@ fn to_u32_offset(value: usize) -> u32 {
 impl XmlTree {
     /// Parses a document. After an error the tree has the elements that were read before it.
     pub(super) fn parse(bytes: &[u8]) -> (Self, Result<(), ReadErrorKind>) {
-        // Enough for a single transaction. The reservation of a large input must not grow with its length.
+        // Enough capacity for a single transaction. The initial allocation must not grow with the input's length.
         let mut tree = Self { buffer: String::with_capacity(2 << 10), elements: Vec::with_capacity(96) };
         let result = tree
             .parse_elements(bytes)
@@ -104,7 +104,7 @@ impl XmlTree {
     }
 }
 
-/// An element of a [`XmlTree`].
+/// An element of an [`XmlTree`].
 #[derive(Clone, Copy)]
 pub(super) struct ElementRef<'a> {
     tree: &'a XmlTree,

@@ -1,4 +1,4 @@
-//! Converts a [`IsoMessage`] to XML. Elements are written in the order of the schemas.
+//! Converts an [`IsoMessage`] to XML. Elements are written in the order of the schemas.
 
 use super::error::WriteError;
 use super::message::{

@@ -19,8 +19,8 @@ pub(super) struct AlertSubject<'a> {
     pub(super) payment: Option<(&'a str, &'a str)>,
 }
 
-/// Returns the alert for a result, unless it is clear. Its id stays the same across versions of the lists for as long
-/// as the name matches the same entries, so a decision outlasts them.
+/// Returns the alert for a result, unless the result is clear. The alert's id stays the same as long as the name
+/// matches the same entries, so a decision remains valid across versions of the lists.
 pub(super) fn alert_unless_clear(
     lists: &LoadedLists,
     subject: AlertSubject<'_>,

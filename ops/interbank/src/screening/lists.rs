@@ -181,6 +181,7 @@ pub(super) struct ListChange<'a> {
     pub(super) name: &'a str,
     pub(super) file: Option<&'a [u8]>,
     pub(super) caller: &'a str,
-    /// Whether the configuration prevents payments while only some of the lists are registered.
+    /// Whether a lost manifest may be replaced by an empty one. This requires `required_lists` to be configured, which
+    /// prevents payments while only some of the lists are registered.
     pub(super) may_restart: bool,
 }

@@ -207,7 +207,7 @@ fn new_list_rescreens_customers() {
         screen_names: false,
         ..sample_parties(customer, &["Notos Shipping Ltd"])
     };
-    // Until the customer has been screened, the payment's names are.
+    // Until the customer has been screened, the names in the payment are screened instead.
     assert_eq!(verdict_name(&screening, &instant(ANNA_CUSTOMER)), "block");
     screening.rescreen_if_due().unwrap();
     assert_eq!(

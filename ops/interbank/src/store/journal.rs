@@ -26,10 +26,10 @@ pub(super) struct JournalSegment {
     pub(super) created_ms: i64,
 }
 
-/// A receiver of the changes of one frame after another.
+/// A callback that receives the changes of each frame in turn.
 pub(super) type FrameVisitor<'a> = &'a mut dyn FnMut(Vec<KeyChange>) -> io::Result<()>;
 
-/// The place of a value in the journal.
+/// The location of a value in the journal.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ValueLocation {
     pub(super) position: u64,
@@ -56,7 +56,7 @@ impl ValueLocation {
     }
 }
 
-/// A key with the place of its new value, or with `None` if it was deleted.
+/// A key with the location of its new value, or with `None` if it was deleted.
 pub(super) type KeyChange = (Vec<u8>, Option<ValueLocation>);
 
 fn take_bytes<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {

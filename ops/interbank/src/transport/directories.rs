@@ -1,4 +1,5 @@
-//! One message a file. The writer of a file gives it another name first and then renames it to `*.xml`.
+//! The directory transport: one file for each message. A file is written under a temporary name and then renamed to
+//! `*.xml`.
 //!
 //! Outgoing files are not flushed. One that a power failure loses is a lost message, which status requests
 //! recover like any other.

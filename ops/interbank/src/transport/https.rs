@@ -1,5 +1,5 @@
-//! One message a `POST`, with client certificates in both directions. A 2xx response means only that the message
-//! is stored; every answer is a message of its own.
+//! The HTTPS transport: one `POST` for each message, with client certificates in both directions. A 2xx response means
+//! only that the message is stored; any reply is sent as a separate message.
 
 use crate::engine::{OutboundMessage, PaymentEngine};
 use crate::error::InterbankError;

@@ -48,7 +48,8 @@ struct AgreedRate {
 
 pub(super) struct TestBank {
     pub(super) ledger: Ledger,
-    /// The product, date and event count from which events are generated. They run on `ledger`, not on its own book.
+    /// The product, date and event count from which events are generated. The events run on `ledger`, not on the
+    /// harness's own book.
     scenario: LoanHarness,
     /// The balance that the borrower keeps between events.
     kept: i128,

@@ -232,8 +232,8 @@ impl DocumentChecker {
         self.increment_checked_count("reminder");
     }
 
-    /// Acts on the documents: day-end must collect exactly if the reminder says so, and the schedule's settlement
-    /// amount must settle the loan. Then checks all receipts.
+    /// Follows the documents as a borrower would: day-end must collect if and only if the reminder says so, and the
+    /// schedule's settlement amount must settle the loan. Then checks all receipts.
     pub(super) fn check_collection_and_settlement(&mut self, bank: &mut TestBank, rng: &mut Rng) {
         let reminder = self.document_source(bank).build_reminder(LOAN_ID);
         bank.set_balance(AMPLE_BALANCE);

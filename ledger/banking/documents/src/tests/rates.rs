@@ -67,7 +67,7 @@ impl DocumentChecker {
         }
     }
 
-    /// Closes a number of days, and checks that the last one bore the rate that a letter had stated in advance.
+    /// Closes a number of days, and checks that the rate on the last day is the one that a letter stated in advance.
     pub(super) fn wait_and_check_rate(&mut self, bank: &mut TestBank, days: i64) {
         let last = bank.today().plus_days(days - 1).unwrap();
         let letter = self.document_source(bank).build_loan_rate_notice(LOAN_ID, Some(last));

@@ -134,7 +134,7 @@ impl TestVendor {
         );
     }
 
-    /// Pays in the overdue amount. Day-end must collect all of it exactly if the reminder says so.
+    /// Pays in the overdue amount. Day-end must collect all of it if and only if the reminder says so.
     fn check_auto_debit_matches_reminder(&mut self, seed: u64) {
         let hold = |amount: &str| json!({"op": "hold", "account_id": 1, "reference": 1, "amount": amount});
         let reserve = |amount: &str, flags: &[&str]| {
@@ -168,7 +168,7 @@ impl TestVendor {
     }
 }
 
-/// The number of states of the account in which [`TestVendor::check_auto_debit_matches_reminder`] tests the promise.
+/// The number of account states that [`TestVendor::check_auto_debit_matches_reminder`] tests.
 const ACCOUNT_STATE_COUNT: u64 = 7;
 
 fn check_reminders(seed: u64) {

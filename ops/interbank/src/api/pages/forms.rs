@@ -8,7 +8,7 @@ use crate::machine::PaymentPhase;
 use crate::payment::{PaymentKind, PaymentParty, PaymentRecord};
 use maud::{Markup, html};
 
-/// The name, label and necessity of each field of an order.
+/// The fields of the order form: name, label, and whether the field is required.
 const ORDER_FIELDS: [(&str, &str, bool); 8] = [
     ("debtor_account", "Payer's account", true),
     ("debtor_name", "Payer's name", true),
@@ -46,7 +46,8 @@ pub(super) fn parse_order_form(fields: &FormFields) -> OrderRequest {
         PaymentParty { name, account, bank, ..PaymentParty::default() }
     };
     OrderRequest {
-        // Without an id, a loan's payout gets the one that makes it unique.
+        // For a loan payout, drop the form's id. The default id is derived from the loan, so the loan is paid out only
+        // once.
         id: field("id").filter(|_| !fields.contains_key("loan")),
         amount: field("amount"),
         debtor: party("debtor"),

@@ -36,14 +36,14 @@ pub(super) fn test_bank_iban(account: u128) -> String {
     format!("DE{:02}{bban}", 98 - format!("{bban}131400").parse::<u128>().unwrap() % 97)
 }
 
-/// When the first attempt of each write fails.
+/// The point at which the first attempt of each write fails.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum WriteFailure {
     BeforeItIsApplied,
     AfterItIsApplied,
 }
 
-/// An embedded ledger in which every other write can fail.
+/// An embedded ledger that can fail every second write.
 #[derive(Clone)]
 struct FailingLedger {
     ledger: Arc<dyn Connection>,
