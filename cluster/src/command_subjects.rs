@@ -98,7 +98,7 @@ pub(crate) fn payment_file_operation(order: &BatchOrder) -> Operation {
         BatchOrder::Release { .. } => Operation::ReleaseFile,
         BatchOrder::Cancel { .. } => Operation::CancelFile,
         BatchOrder::Report { .. } | BatchOrder::Decide { .. } => Operation::ReportFile,
-        // After beginning a day, the same program registers that day's file.
+        // The program that begins a day also registers that day's standing instruction file.
         BatchOrder::Begin { .. } => Operation::EnterStanding,
         BatchOrder::Instruct(_) | BatchOrder::Withdraw { .. } => Operation::Instruct,
     }

@@ -119,11 +119,11 @@ pub struct ShardSplit {
     /// The last entry of the parent's log that the copy contains. Recorded from behaviour version 6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) copied_at: Option<u64>,
-    /// The outcome: the new shard serves its customers, or the split was aborted. Any remaining work is the
-    /// parent's.
+    /// The outcome, once it is decided: the new shard serves its customers, or the split was aborted. Any
+    /// remaining steps concern only the parent.
     #[serde(default)]
     pub end: Option<SplitOutcome>,
-    /// The nodes on which an aborted split starts again. Empty if it does not.
+    /// The nodes on which an aborted split is restarted. Empty if it is not restarted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) restart_on: Vec<u64>,
 }

@@ -1,10 +1,10 @@
 //! The client-facing API on every node. It splits batches by shard, forwards each part to that shard's leader
 //! and merges the responses.
 //!
-//! `access` authorises requests, and `reach` limits the scope of reads. `ledger`, `history`, `batches` and
-//! `cluster` are the gRPC services, and `execute` runs any command in JSON form. They share `submit`, `look`,
-//! `reports`, `feed` and `loans`. `parts` builds the statement of an account that has a part on every shard.
-//! `daily_limits` enforces each user's daily limit.
+//! `access` authorises requests, and `reading_scope` limits the scope of reads. `ledger`, `history`, `batches`
+//! and `cluster` are the gRPC services, and `execute` runs any command in JSON form. They share `submit`,
+//! `all_shards`, `reports`, `feed` and `loans`. `merged_statement` builds the statement of an account that has
+//! a part on every shard. `daily_limits` enforces each user's daily limit.
 
 #[macro_use]
 mod grpc_service;
@@ -96,7 +96,7 @@ pub(crate) struct CallContext {
     wants_snapshot: bool,
     /// Whether a transfer lookup is only for transfers between two control accounts.
     wants_internal: bool,
-    /// The staleness of the oldest part of such a read.
+    /// The staleness of the oldest data that a replica returned for this call.
     age_ms: AtomicU64,
     /// The leader of the shard that most recently received a write, or 0 if there was none.
     leader: AtomicU64,

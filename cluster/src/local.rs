@@ -36,8 +36,9 @@ const FREE_PORT_SEARCH_RANGE: Range<u16> = 10_000..21_000;
 /// The maximum number of base ports to try.
 const BASE_PORT_ATTEMPTS_MAX: usize = 1_000;
 
-/// The ports that [`LocalClusterLayout::reserve_base_port`] allocated, reserved against its other callers on this machine until
-/// this process exits. Nodes listen on TCP, so a UDP socket on the same port does not conflict with them.
+/// The ports that [`LocalClusterLayout::reserve_base_port`] allocated, reserved against its other callers on
+/// this machine until this process exits. Nodes listen on TCP, so a UDP socket on the same port does not
+/// conflict with them.
 static RESERVED_PORTS: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
 
 /// The environment variable that sets the number of worker threads in a node's runtime. The default is the

@@ -234,7 +234,8 @@ impl NodeContext {
         let is_active =
             |directory: &Directory| directory.shards.iter().all(|shard| shard.behaviour >= version);
         if self.router.wait_for_directory(is_active, deadline).await {
-            // The shards are independent only after this step. If it fails, the reconciler completes it.
+            // Until existing ids are recorded on their home shards, a lookup by id depends on all shards. If
+            // this step fails, the reconciler completes it.
             drop(tokio::time::timeout_at(deadline, self.router.record_existing_ids()).await);
             return Ok(());
         }

@@ -194,7 +194,7 @@ impl Node {
             certificate_renewal::watch_certificate_files(settings.subscribe(), credentials, router.clone());
         let disk_full = disk_space::yield_leadership_when_disk_full(router.clone(), disk_space.clone());
         let failures = failed_commands::report_failed_commands(context.clone());
-        // Without a client listener, no history is sampled.
+        // Without a client listener, no metrics history is sampled.
         let sampled_context = client_listener.as_ref().map(|_| context.clone());
         let (stale_tx, stale) = watch::channel(None);
         let (links, executor) = (builder.links.clone(), builder.environment.executor.clone());
@@ -407,7 +407,7 @@ impl ShardStarter {
                     if is_initialized || !self.makes_final_copy(shard, &directory) {
                         continue;
                     }
-                    // Replace its preliminary copy with the final one.
+                    // Stop the shard to replace its preliminary copy of the parent's ledger with the final one.
                     self.stop_shard(&proposer).await;
                 }
                 match Box::pin(self.start_shard(shard, &directory)).await {

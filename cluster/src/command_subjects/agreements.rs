@@ -20,7 +20,8 @@ pub(crate) fn agreement_operation(action: &AgreementAction) -> Operation {
 pub(super) fn future_transfer_operation_and_payee(
     action: &AgreementAction,
 ) -> Option<(Operation, AccountId)> {
-    // Paying out the remainder of a spending rule lifts the rule from that money.
+    // A spending rule that pays its remainder to another account frees that money from the rule, so it is
+    // authorised like ending the rule.
     let is_rule = matches!(action, AgreementAction::SetRule(_));
     let operation = if is_rule { Operation::EndRule } else { Operation::CreateTransfers };
     Some((operation, action.automatic_transfer_payee()?))
@@ -32,8 +33,8 @@ pub(super) fn receivable_amount(action: &AgreementAction) -> Option<Amount> {
     (!is_settlement).then(|| Amount::new(action.amount_towards_limits()))
 }
 
-/// Returns the currency of an agreement. When part of a receivable is assigned, any of its accounts can
-/// supply it, because the debtor may be omitted and the others may be on another shard.
+/// Returns the currency of an agreement. For the assignment of part of a receivable, the currency may come from
+/// any of the accounts involved, because the debtor may be omitted and the holders may be on another shard.
 pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn CommandFacts) -> u32 {
     let account_ledger = facts.ledger_of(order.account_id).get();
     let assignment = order.act.receivable().and_then(|receivable| receivable.act.assignment());

@@ -62,7 +62,8 @@ impl<'a> CommandAuthoriser<'a> {
         MovedAmountTotals::new(self.facts, principal, kind)
     }
 
-    /// Checks that the principal may submit all these records. Any other kind is treated as transfers.
+    /// Checks that the principal may submit all these records. Records of an unrecognised kind are treated as
+    /// transfers.
     pub(crate) fn authorise_records(&self, record_kind: u16, bytes: &[u8]) -> Result<(), AccessDenial> {
         let operation = operation_for_record_kind(record_kind);
         match record_kind {

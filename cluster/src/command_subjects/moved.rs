@@ -27,8 +27,8 @@ pub(super) struct MovedByTransfer {
     pub(super) ledger: LedgerCode,
     pub(super) amount: u128,
     pub(super) kind: DailyTotalKind,
-    /// Whether the amount counts towards the daily total here. A post of a reservation that only its shard
-    /// knows is counted by that shard.
+    /// Whether the amount counts towards the daily total in this check. It does not if the transfer posts a
+    /// reservation that is unknown here: the shard that holds the reservation counts it.
     pub(super) is_counted: bool,
     /// Whether the transfer posts a reservation of the same command, which was already authorised as the same
     /// payment.
@@ -97,7 +97,7 @@ pub(super) fn legacy_transfer_amount(transfer: &Transfer) -> u128 {
     if transfer.flags.intersects(POST_OR_VOID) { 0 } else { transfer.amount.get() }
 }
 
-/// Returns the amounts moved by posting or voiding a chain of reservations, per member.
+/// Returns the amounts moved by posting or voiding a chain of reservations, one per currency.
 pub(super) fn amounts_moved_by_chain_end(end: &ChainEnd, facts: &dyn CommandFacts) -> Vec<MovedByTransfer> {
     let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
     let moved = |(ledger, amount): (LedgerCode, Amount)| {

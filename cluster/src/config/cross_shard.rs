@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
 pub struct CrossShardConfig {
-    /// The pause between rounds for each small request after the first. A longer one saves CPU time and adds latency.
+    /// The pause that each small request after the first adds between two rounds of cross-shard requests. A
+    /// longer pause saves CPU time and adds latency.
     pub pacing_ms: u64,
 }
 

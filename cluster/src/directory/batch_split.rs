@@ -254,7 +254,7 @@ pub fn split_transfers_by_shard(
     Ok(split)
 }
 
-/// Groups payments ordered by the shards' ledgers by the shard of their payer.
+/// Groups payments that the shards' ledgers initiated, by the payer's shard.
 pub fn group_payments_by_payer_shard(
     directory: &Directory,
     payments: &[Transfer],

@@ -42,7 +42,8 @@ pub enum DirectoryChange {
         /// The newest behaviour version that all nodes support.
         version: u16,
     },
-    /// Adds a node. It becomes a desired replica of every shard that has fewer than [`Directory::desired_replica_count`].
+    /// Adds a node. It becomes a desired replica of every shard that has fewer than
+    /// [`Directory::desired_replica_count`].
     Join {
         /// The node's id, which must never have been used.
         node: u64,

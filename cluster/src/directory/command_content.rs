@@ -466,7 +466,8 @@ impl DecodedProposal {
         })
     }
 
-    /// Returns the command as it was submitted. An end-of-day step never needs approval.
+    /// Returns the command as it was submitted, or `None` for a kind that is never stored for approval, such as
+    /// a day-end step.
     pub(crate) fn command_content(&self) -> Option<CommandContent<'_>> {
         Some(match self {
             Self::Records(kind, records) => CommandContent::Records(*kind, records),
@@ -476,7 +477,7 @@ impl DecodedProposal {
             }
             Self::Loans(LoanCommand::Orders(orders)) => CommandContent::Orders(orders),
             Self::Loans(LoanCommand::PutProduct(product)) => CommandContent::Product(product),
-            // A loan awaiting approval is stored without its decision, which needs none.
+            // A loan that awaits approval is stored without its credit decision, which needs no approval.
             Self::Loans(LoanCommand::DayEnd { .. }) | Self::Agreements(AgreementCommand::Lend(_)) => {
                 return None;
             }

@@ -22,7 +22,7 @@ use fen_book::{Behaviour, BusinessDate, LedgerCode};
 
 const DAYS_PER_YEAR_MAX: i32 = 366;
 
-/// The rejection message for an instruction, which follows the text "does not reach".
+/// The end of the message that rejects a standing instruction. It is appended to "the role of NAME does not reach".
 const DAILY_LIMIT_MESSAGE: &str = "so far on one of its days, with what else is submitted for that day: submit each payment as a \
      payment file, for approval by a second user";
 
@@ -137,7 +137,7 @@ impl Directory {
                 let usage = FileDailyLimitUsage { person, day: today.get(), ledger, amount };
                 Ok((!file.needs_release).then_some(usage))
             }
-            // The registry handles incomplete and already known instructions.
+            // Invalid and already registered instructions are not checked here: the registry handles them.
             BatchOrder::Instruct(candidate)
                 if candidate.violated_invariant(&candidate.name).is_none()
                     && find_standing_instruction(registry, &candidate.name).is_none() =>

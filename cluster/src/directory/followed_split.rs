@@ -1,7 +1,8 @@
 //! Reproduces a shard split from the logs, on a standby or in a point-in-time restore.
 //!
-//! A new shard starts as a copy of its parent after one entry of the parent's log. The directory's log records that entry
-//! before the new shard takes over, so a reader can make the same copy and then apply the new shard's own log.
+//! A new shard starts as a copy of its parent after one entry of the parent's log. The directory's log records
+//! that entry before the new shard takes over, so a reader can make the same copy and then apply the new
+//! shard's own log.
 //!
 //! ```text
 //! the directory's log    a standby's directory
@@ -10,15 +11,15 @@
 //! open                   moves the slots
 //! done                   forgets the split
 //! ```
-//! A standby takes only these facts from the primary. They hold whether or not the primary's directory accepted the entry,
-//! and the standby chooses its own nodes.
+//! A standby takes only these facts from the primary. They hold whether or not the primary's directory accepted
+//! the entry, and the standby chooses its own nodes.
 
 use super::error::ChangeError;
 use super::{Directory, DirectoryChange, ShardEntry, ShardSplit, SplitChange, SplitCopy, SplitOutcome};
 use fen_net::INITIAL_BEHAVIOUR;
 use fen_raft::GroupId;
 
-/// The entry of a new shard's log that stands for the copy. Its own entries follow.
+/// The index of the entry in a new shard's log that represents the copy of its parent. The shard's own entries follow.
 pub(crate) const SHARD_COPY_LOG_INDEX: u64 = 1;
 
 /// A step of a split, as the directory's log records it.
@@ -102,8 +103,8 @@ impl Directory {
         Some(split.shard.group)
     }
 
-    /// On a standby: has the parent's nodes copy its ledger, which is at the followed entry `copy.at` from this site's own
-    /// entry `own_index` on.
+    /// On a standby: makes the nodes of the parent shard copy its ledger. The copy must match entry `copy.at`
+    /// of the primary's log, which the parent reaches at entry `own_index` of its log on this site.
     pub(super) fn copy_followed_shard(&mut self, copy: SplitCopy, own_index: u64) -> Result<(), ChangeError> {
         if self.shard_entry(GroupId(copy.group)).is_some() {
             return Ok(());
@@ -126,7 +127,8 @@ impl Directory {
         let unrecorded =
             self.shard_split.as_mut().filter(|split| split.end.is_none() && split.copied_at.is_none());
         let Some(split) = unrecorded else { return true };
-        // Before behaviour version 6, the new shard took over without a record.
+        // Before behaviour version 6, the directory did not record the copy, so the new shard may already have
+        // taken over.
         if split.is_whole && !split.is_releasing {
             return false;
         }

@@ -67,7 +67,7 @@ impl Directory {
             None => false,
         };
         swap(&mut self.keepers);
-        // Until the other replicas have it, the only copy is lost with the node that made it.
+        // If the lost node held the only copy of the new shard's ledger, abort the split.
         if let Some(shard_split) = &mut self.shard_split
             && shard_split.end.is_none()
             && !shard_split.is_whole

@@ -1,7 +1,7 @@
 //! Removes running nodes, changes node addresses, and records the data directory that identifies each node.
 //!
-//! These changes were introduced in [`NODE_REMOVAL_BEHAVIOUR_MIN`]. Earlier releases cannot read them, so they are proposed only
-//! once that version is active.
+//! These changes were introduced in [`NODE_REMOVAL_BEHAVIOUR_MIN`]. Earlier releases cannot read them, so they
+//! are proposed only once that version is active.
 
 use super::error::ChangeError;
 use super::{DIRECTORY_VOTERS, Directory, NodeEntry, ShardEntry};

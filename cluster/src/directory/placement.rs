@@ -41,7 +41,7 @@ pub(crate) struct PlacedNode {
 pub(crate) enum NodeState {
     /// The node can take replicas and leaderships.
     Up,
-    /// The node responds and keeps what it has, but takes nothing more.
+    /// The node responds and keeps its replicas and leaderships, but is assigned no new ones.
     Unfit,
     /// The node does not respond, and may come back.
     Down,
@@ -242,8 +242,9 @@ impl ClusterPlacement {
         })
     }
 
-    /// A busy node may share no shard with an idle one, so leaderships are passed along a chain of nodes. This
-    /// returns the last link of the shortest chain, which leaves a shorter one.
+    /// Returns the next leadership transfer. A node that leads many shards may share no shard with one that
+    /// leads few, so leaderships are passed along a chain of nodes. This returns the last transfer of the
+    /// shortest such chain, which shortens the chain by one.
     fn next_leader_move(&self) -> Option<PlannedMove> {
         let counts = self.leader_counts();
         let mut transfers: BTreeMap<u64, Vec<PlannedMove>> = BTreeMap::new();

@@ -12,7 +12,7 @@ impl ShardSplit {
         let founders = &self.shard.founders[..];
         match (self.let_go_at, self.copied_at) {
             (Some(_), None) => founders.get(..1).unwrap_or_default(),
-            // A standby holds the parent at that entry, so the copies of all nodes are identical.
+            // A standby pauses the parent at the entry to be copied, so all nodes make identical copies.
             (Some(_), Some(_)) if !self.is_whole => founders,
             (None, _) | (Some(_), Some(_)) => &[],
         }
@@ -77,7 +77,7 @@ impl Directory {
             // The copy starts with the parent's version. The reconciler appends any version activated since
             // then to the new shard's log.
             behaviour: INITIAL_BEHAVIOUR,
-            // Grants delivered earlier are counted for the parent.
+            // Grant changes that were delivered before the split are counted in the parent's entry.
             grants: 0,
         };
         self.shard_split = Some(ShardSplit {
@@ -107,8 +107,8 @@ impl Directory {
         shard_split.end = Some(SplitOutcome::Open);
         let (mut shard, parent, moved) =
             (shard_split.shard.clone(), shard_split.parent, shard_split.slots.clone());
-        // No product was registered on the parent since the copy was made, so both shards have the products
-        // marked there.
+        // No product was registered on the parent since the copy was made, so the parent's count of registered
+        // products applies to both shards.
         shard.shelved =
             self.shards.iter().find(|other| other.group == parent).map_or(0, |other| other.shelved);
         self.shards.push(shard);

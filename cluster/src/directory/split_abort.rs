@@ -1,8 +1,9 @@
 //! Aborts a split, because an operator cancels it or because one of the new shard's nodes is lost.
 //!
-//! **Invariants.** A split is aborted only before it is recorded as whole, and the new shard takes over only
-//! after that, so no customer is ever served by both shards. An aborted shard's number is never reused: a
-//! restarted split takes the next one, so that no log entry or file of the first attempt is mistaken for its own.
+//! **Invariants.** A split is aborted only before all its replicas are recorded as in place (`is_whole`), and
+//! the new shard takes over only after that, so no customer is ever served by both shards. An aborted shard's
+//! number is never reused: a restarted split takes the next one, so that no log entry or file of the first
+//! attempt is mistaken for one of the second.
 
 use super::error::ChangeError;
 use super::{Directory, SplitOutcome};
@@ -44,7 +45,8 @@ impl Directory {
             return Err(ChangeError::SplitTookEffect { group });
         }
         let Some(split) = self.shard_split.as_mut().filter(|split| split.shard.group == group) else {
-            // A retry finds the split gone. If it was restarted meanwhile, the caller must know.
+            // A retried abort succeeds if the split is already gone. If the split was restarted meanwhile, the
+            // caller gets an error.
             let is_over = self.shard_split.is_none() && group != 0 && group == self.given_up;
             return if is_over { Ok(()) } else { Err(ChangeError::UnknownSplit { group }) };
         };
@@ -72,7 +74,7 @@ impl Directory {
         Ok(())
     }
 
-    /// Forgets a split whose parent has resumed, and starts the next attempt if there is to be one.
+    /// Removes a split whose parent has resumed, and starts the next attempt if a restart was requested.
     pub(super) fn finish_split(&mut self, group: u32) {
         let finished = self.shard_split.take_if(|split| split.end.is_some() && split.shard.group == group);
         if let Some(split) = finished.filter(|split| !split.restart_on.is_empty()) {

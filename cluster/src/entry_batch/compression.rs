@@ -102,7 +102,8 @@ pub(super) fn append_compressed(body: &[u8], out: &mut BytesMut) -> bool {
     out.reserve(compressed_bytes + 2 * WORD_BYTES);
     out.put_slice(&records[0]);
     out.put_slice(&ranges);
-    // Whole words are written in ascending order, so each overwrites the excess of the previous one.
+    // Each write copies a whole word. Writes are in ascending order, so each overwrites the unused bytes of the
+    // previous one.
     let mut compressed = [0; RECORD_BYTES + WORD_BYTES];
     for record in records {
         for field in &layout.fields {
@@ -178,7 +179,7 @@ mod tests {
         assert!((100..400).contains(&compressed_count), "{compressed_count}");
     }
 
-    /// Logs and archives hold this format.
+    /// The format must not change, because existing logs and archives contain it.
     #[test]
     fn format_is_stable() {
         let mut body = vec![7; COMPRESSIBLE_RECORDS_MIN * RECORD_BYTES + 1];

@@ -192,8 +192,8 @@ impl Gateway {
     }
 
     /// Stores a command for maker-checker approval and returns an error with the proposal's id. If the same
-    /// command was approved recently, returns the approver instead: its ids are known, so the retry gets the
-    /// original response.
+    /// command was approved recently, returns the approver instead: the ledger already has the command's ids,
+    /// so the retry gets the original response.
     async fn require_approval(
         &self,
         content: &CommandContent<'_>,
@@ -201,8 +201,8 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Principal, ServeError> {
         let caller = Caller::current();
-        // No single caller would receive the proposal's id, and approving it would post the transfers of all
-        // of them.
+        // A merged batch cannot become a proposal: none of its callers would receive the proposal's id, and
+        // approving it would post the transfers of all of them.
         if caller.as_ref().is_some_and(|caller| caller.is_merged) {
             return Err(forbidden_error(MERGED_BATCH_REJECTION));
         }
@@ -353,7 +353,7 @@ impl Gateway {
             }
             self.context.access.warn_unenforced_rejection(&caller, &message);
         } else if mode == EnforcementMode::Closed {
-            // The registry compares names, so a person must have the same one regardless of the certificate.
+            // The registry compares names, so a person must have the same name whichever certificate they use.
             *actor_name = person.short_name();
         }
         Ok(command)

@@ -176,7 +176,7 @@ pub(crate) async fn authorise_and_forward_call(
     let call = call.to_owned();
     let mut authenticated = authenticate_caller(&context, request.extensions().get(), headers);
     if matches!(authenticated, Err(AuthError::Token(TokenError::UnknownKey))) {
-        // The issuer may have just started to use the key.
+        // The token's issuer may have just started to use a new signing key.
         control.refresh_keys().await;
         authenticated = authenticate_caller(&context, request.extensions().get(), headers);
     }

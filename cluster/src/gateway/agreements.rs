@@ -154,7 +154,7 @@ impl Gateway {
         Ok(results)
     }
 
-    /// Applies an operation on security, whose parties may be on other shards.
+    /// Applies an operation on loan security, such as a guarantee, whose parties may be on other shards.
     async fn apply_with_parties(
         &self,
         directory: &Directory,
@@ -216,8 +216,8 @@ impl Gateway {
             sales.map(|(index, (group, operation))| (index, *group, operation.clone())).collect();
         let encode = |operations| AgreementCommand::Orders(operations).encode();
         let mut results = self.submit_orders(operations, kind::AGREEMENTS, encode, call).await?;
-        // The lookup missed any customer who has since moved to another shard. On retry, each operation
-        // reports whether it was applied.
+        // If a split has happened meanwhile, the lookup may have missed customers who moved to the new shard,
+        // so the caller must retry. On retry, each operation reports whether it was applied.
         if has_claims && self.context.router.directory().shards.len() != directory.shards.len() {
             return Err(ServeError::Busy);
         }

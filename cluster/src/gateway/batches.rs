@@ -148,7 +148,7 @@ async_service! {
 }
 
 impl Gateway {
-    /// Requires approval for a file above the submitter's limit, regardless of the submitting side's rules. A
+    /// Requires approval for a file above the submitter's limit, even if the client did not request approval. A
     /// standing instruction above the limit cannot wait for approval and is rejected.
     fn apply_amount_limit(&self, mut command: BatchOrder) -> Result<BatchOrder, ServeError> {
         let (directory, caller) = (self.context.router.directory(), Caller::current());

@@ -1,6 +1,6 @@
-//! Checks the parties to a transfer of part of a claim whose accounts are on a different shard from the
-//! claim. Only a party's own shard knows whether they are eligible, so it is queried here. The claim's shard
-//! checks its own customers.
+//! Checks the parties to the assignment of part of a claim (a receivable), if their accounts are on a different
+//! shard from the claim. Only a party's own shard knows whether they are eligible, so it is queried here. The
+//! claim's shard checks its own customers.
 //!
 //! **Limits.** Changes between the query and the operation are not detected. A transfer with recourse is a
 //! promise to pay, but the limits and rules that apply to such a promise within one shard are not checked.
@@ -153,8 +153,9 @@ impl Gateway {
         })
     }
 
-    /// Returns whether an operation proceeds although a party is restricted: a known operation gets its
-    /// original response, and the reversal of a sale is made by the bank.
+    /// Returns whether an operation proceeds although a party is restricted. That is so for the retry of an
+    /// applied operation, which gets its original response, and for the reversal of a sale, which the bank
+    /// makes.
     async fn is_exempt_from_restriction(
         &self,
         operation: &ReceivableOrder,

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 /// other.
 pub(super) type ClearingImbalances = BTreeMap<u128, (u128, u128)>;
 
-/// The records that applied steps on the other side, with their amounts.
+/// The ids and amounts of the records that show that the other side has applied a step.
 pub(super) type AppliedSteps = BTreeMap<u128, u128>;
 
 /// Each shard's cut, by group id.

@@ -90,7 +90,8 @@ fn merge_with_leg(record: &Transfer, leg: &Transfer) -> Transfer {
     Transfer { credit_account_id, amount: leg.amount, flags, ..*record }
 }
 
-/// Submits a batch of `out` to its source shard and returns the results in the client format.
+/// Submits a batch that contains cross-shard transfers to its source shard (the `out` step), and returns the
+/// results in the client format.
 pub(super) async fn submit_cross_shard(
     router: &ShardRouter,
     source: GroupId,

@@ -39,8 +39,8 @@ fn sum_daily_totals<'a>(events: impl Iterator<Item = &'a DailyTotal>) -> Vec<Dai
     sums
 }
 
-/// Keeps the amounts that a retried command posts reserved, whatever its outcome, because it is no longer
-/// known how much of them came from the user's own reservations.
+/// For a retried command: keeps the allowance for its posts of reservations consumed, whatever the outcome,
+/// because it is no longer known how much of the posted amounts came from the user's own reservations.
 fn keep_posted_amounts_reserved(events: &mut [Vec<DailyTotal>], moved: &[Vec<MovedAmount>]) {
     for (event, moved) in events.iter_mut().zip(moved) {
         if moved.iter().any(|(_, kind, _)| *kind == DailyTotalKind::Posted) {
@@ -70,8 +70,8 @@ impl Gateway {
         let first = directory.shards.first().map(|shard| GroupId(shard.group));
         // A single shard enforces the limit by itself.
         let totals_shard = first.filter(|_| has_limit && directory.shards.len() > 1);
-        // If a shard rejected the approver, that would end a proposal that another user could have approved,
-        // so check first.
+        // Check an approver here first. A rejection by the shard would end the proposal, although another user
+        // could have approved it.
         let is_approval = has_daily_limits && approval == ApprovalRole::Checker;
         if totals_shard.is_some() || is_approval {
             self.look_up_details(content, &mut facts, call).await?;
@@ -199,8 +199,9 @@ impl Gateway {
         }
     }
 
-    /// Returns a command's unused amounts, which only the first attempt to finish can do. `created` is what a
-    /// retry has moved: if a concurrent attempt finished first, it returned that too, so it is charged again.
+    /// Releases a command's unused amounts. Only the first attempt to finish can release them. `created` holds
+    /// the amounts that this retry has moved: if a concurrent attempt finished first, it released those too, so
+    /// they are charged again.
     async fn release_unused_amounts(
         &self,
         (person, command): (Principal, String),

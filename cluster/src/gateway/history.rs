@@ -140,7 +140,7 @@ impl ExportCursor {
 }
 
 impl Gateway {
-    /// Sends each shard its own query, or only the given one.
+    /// Sends each shard its own query. If `only` is set, just that shard is queried.
     async fn query_each_shard(
         &self,
         only: Option<GroupId>,

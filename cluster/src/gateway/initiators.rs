@@ -59,7 +59,8 @@ impl Gateway {
         Ok(names)
     }
 
-    /// Audits the transfers that have a name, and removes the names of those outside the caller's grants.
+    /// Sets the audit subject to the transfers whose initiator is known, and removes the initiators of those
+    /// outside the caller's grants.
     async fn check_named_transfers(
         &self,
         ids: &wire::Ids,

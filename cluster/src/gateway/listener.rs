@@ -216,9 +216,9 @@ fn add_grpc_reflection(grpc: Routes) -> Routes {
         .add_service(builder().build_v1alpha().expect(expect_message))
 }
 
-/// The outer middleware of the client listener: metrics, then cross-site protection. It also gives the call the console's
-/// host, through which workflows run. Each layer of middleware clones and boxes all inner ones for every request, so
-/// these steps share one.
+/// The outer middleware of the client listener: records metrics, then applies cross-site protection. It also
+/// attaches the console's host to the request, because REST workflows run through it. These steps share one
+/// layer, because each layer clones and boxes all inner ones for every request.
 async fn serve_client_call(
     State((names, host)): State<(Arc<HostNames>, Arc<dyn fen_console::Host>)>,
     mut request: Request,

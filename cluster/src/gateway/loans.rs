@@ -204,7 +204,7 @@ impl Gateway {
         let required = orders.iter().map(|order| order.act.required_behaviour()).max().unwrap_or_default();
         let directory = self.directory_supporting_behaviour(required, call).await?;
         let first = orders.iter().map(|order| order.effective_on).find(|on| *on != BusinessDate::default());
-        // A shard would choose the same date, but only for itself.
+        // Each shard would derive the same date from its clock, but would set it only for itself.
         let is_dated_by_clock = Behaviour::new(directory.behaviour).dates_first_loan_by_clock()
             && orders.iter().any(|order| order.act.opening().is_some());
         let today =
@@ -248,9 +248,9 @@ impl Gateway {
         Ok(shards.into_iter().collect())
     }
 
-    /// Routes each command to its loan's shard if the loan exists; otherwise to the borrower's shard, to where an
-    /// earlier command opens the loan, or to the id's home. A waiver or reversal without a loan id goes to the
-    /// shard of its event.
+    /// Routes each command to its loan's shard if the loan exists; otherwise to the borrower's shard, to the
+    /// shard on which an earlier command opens the loan, or to the id's home shard. A waiver or reversal
+    /// without a loan id goes to the shard of the event that it refers to.
     async fn route_loan_orders(
         &self,
         directory: &Directory,
@@ -263,7 +263,7 @@ impl Gateway {
             Home::Everywhere | Home::Inherited => None,
         };
         let with_loan = orders.iter().filter(|order| order.loan_id != 0);
-        // A new loan is on no shard yet, so only its home can decide.
+        // A new loan is on no shard yet, so give no hint: only the id's home shard can confirm that it is unused.
         let wanted = |order: &LoanOrder| {
             (order.loan_id, account_shard(order).filter(|_| opened_loan_id(order).is_none()))
         };

@@ -192,7 +192,7 @@ impl Gateway {
                         }
                     }
                 }
-                // Without an error, a split is in progress, and the retry will know the new shard.
+                // If no shard returned an error, a split is in progress. The retry will include the new shard.
                 Some(None) => {
                     return require_all_parts(errors.into_values().collect()).and(Err(ServeError::Busy));
                 }
@@ -216,7 +216,7 @@ impl Gateway {
         (group, response.and_then(|response| IdListing::decode(&response).ok_or_else(malformed_response)))
     }
 
-    /// Returns the shards that may have an object: its own, or all of them if ids have no home slots yet.
+    /// Returns the shards that may have an object: the one that owns it, or all of them if ids have no home slots yet.
     pub(super) async fn shards_of_object(
         &self,
         kind: IdKind,

@@ -1,5 +1,5 @@
-//! Takings loans and security at the gateway: the checks that concern other shards, and the description of an
-//! operation for its approver.
+//! Takings loans (repaid by a share of each sale) and loan security (guarantees, collateral and groups) at the
+//! gateway: the checks that concern other shards, and the description of an operation for its approver.
 
 use super::{CallContext, Gateway};
 use crate::directory::Directory;
@@ -18,7 +18,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The number of requests after which a call is complete: one that was in flight, the call, and the new hold.
+/// The number of delivery rounds needed to complete a call on a guarantee: one for a request that was already
+/// in flight, one for the call itself, and one for the new hold.
 const DELIVERY_ROUNDS: usize = 3;
 
 /// How long a release or a valuation waits for other shards. It succeeds without them.
@@ -34,7 +35,8 @@ fn security_message_of(operation: &AgreementOrder) -> Option<&SecurityMessage> {
 }
 
 impl Gateway {
-    /// Fails if an operation is internal to the cluster, or needs a behaviour version that it has not activated.
+    /// Fails if an operation is internal to the cluster, or needs a behaviour version that the cluster has not
+    /// activated.
     pub(super) async fn check_microfinance_supported(
         &self,
         operations: &[AgreementOrder],
@@ -52,8 +54,8 @@ impl Gateway {
         Ok(())
     }
 
-    /// Has the shards of an operation's parties check it. Returns the first rejection, or else passes their replies
-    /// to the operation's shard.
+    /// Checks an operation on the shards of its parties. Returns the first rejection; if there is none, submits
+    /// their replies to the operation's shard.
     pub(super) async fn check_parties(
         &self,
         operation: &AgreementOrder,

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | One | The event goes to its shard. Shards that are unavailable are left out of the search. |
 //! | Several | The event is ambiguous and is rejected, unless it is the retry of one that was applied. |
-//! | None | One shard rejects the event, and its id is then burned on all shards. |
+//! | None | One shard rejects the event, and its id is then burned (consumed) on all shards. |
 //!
 //! **Invariant.** An event that was reported as `pending_transfer_not_found` is never applied later,
 //! whichever shard receives the reservation and whichever shards are available for the retry.
@@ -32,7 +32,8 @@ use zerocopy::IntoBytes;
 /// How long the other shards have to report a second reservation with the same id.
 const AMBIGUITY_GRACE: Duration = Duration::from_secs(1);
 
-/// The status of an ambiguous post or void. It names the remedy, and released clients can decode it.
+/// The status of an ambiguous post or void. Its name states the remedy, which is to specify the debit account,
+/// and released clients can decode it.
 const AMBIGUOUS_PENDING_ID_STATUS: Status = Status::DebitAccountIdMustNotBeZero;
 
 /// The outcome of the search for a batch's reservations.
@@ -115,8 +116,8 @@ fn matches_reservation(event: &Transfer, reservation: &Transfer) -> bool {
 }
 
 /// Returns the shards that an event can refer to. Ended reservations count too: the caller may mean one that
-/// has just expired. If no reservation agrees with the event, any record with the id lets its shard report
-/// the reason.
+/// has just expired. If no reservation matches the event, returns a shard that has any record with the id, so
+/// that this shard reports the reason for the rejection.
 fn candidate_shards(
     directory: &Directory,
     event: &Transfer,
@@ -236,8 +237,9 @@ impl Gateway {
         Ok(())
     }
 
-    /// Burns on all shards the ids of the events that were rejected because no shard has their reservation.
-    /// `statuses` returns the status numbers of the batch. The client must not receive them before this ends.
+    /// Consumes, on all shards, the ids of the events that were rejected because no shard has their
+    /// reservation. `statuses` returns the status numbers of the batch. The client must not receive those
+    /// statuses before this function returns.
     pub(super) async fn burn_unmatched_event_ids(
         &self,
         routes: &ReservationRoutes,

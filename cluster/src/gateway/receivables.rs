@@ -282,7 +282,8 @@ impl Gateway {
         Ok(indexes)
     }
 
-    /// Returns whether a payment is the price of a part that no command returns under the reversal's id.
+    /// Returns whether `paid` paid for a part of a claim, and no assignment with the id `reversal_id` has
+    /// returned that part.
     async fn is_reversed_without_part(
         &self,
         reversal_id: TransferId,

@@ -1,10 +1,10 @@
 //! The REST API for users and tools: the JSON format of `fen exec` over HTTP. Its description is served at
 //! `/v1/openapi.json`.
 //!
-//! For the ledger, a request body is a `fen exec` command without its `op` field, and a response is the line that `fen exec`
-//! prints. An invalid body returns 400 with the path of the field. A rejection by the ledger is a normal
-//! result, as everywhere: 200 with a status for each event. A request that the caller's grants do not allow
-//! returns 403, and an unauthenticated one 401. `Busy` is 503 with `Retry-After`, and a full disk is 507.
+//! For the ledger, a request body is a `fen exec` command without its `op` field, and a response is the line
+//! that `fen exec` prints. An invalid body returns 400 with the path of the field. A rejection by the ledger is
+//! a normal result, as everywhere: 200 with a status for each event. A request that the caller's grants do not
+//! allow returns 403, and an unauthenticated one 401. `Busy` is 503 with `Retry-After`, and a full disk is 507.
 //! `Fen-Timeout-Ms` sets the timeout. `Fen-Read: member` lets any replica serve a read, and the response then
 //! carries `Fen-Age-Ms`. `Fen-Read: snapshot` makes `lookup_accounts` show one point in time across shards.
 //! `Fen-Numbers: text` encodes integers that can exceed 2^53 as strings.
@@ -59,7 +59,8 @@ pub(crate) fn build_rest_router(gateway: Gateway) -> Router {
         let handler = move |gateway, path, query, headers| serve_report(route, gateway, path, query, headers);
         router.route(route.path, get(handler))
     });
-    // Loan events share one route, whose name in metrics and in the audit trail is released.
+    // Loan events share one route. Its name must not change, because released versions use it in metrics and in
+    // the audit trail.
     let writes = WriteOperation::ALL.iter().filter(|operation| operation.spec().area != OperationArea::Loans);
     let writes = writes.fold(reports, |router, &operation| {
         router.route(&operations::path(operation), command_route(operation.name()))

@@ -40,7 +40,8 @@ fn to_account_ids(ids: Vec<u128>) -> Vec<AccountId> {
 }
 
 impl Gateway {
-    /// Collects a report's documents from the shards that can have results, as lists for [`Report::merge_shard_results`].
+    /// Collects a report's documents from the shards that can have results, as lists for
+    /// [`Report::merge_shard_results`].
     pub(super) async fn collect_report_documents(
         &self,
         report: &Report,
@@ -157,7 +158,7 @@ impl Gateway {
         indexes.retain(|_, missing| !missing.is_empty());
         let mut has_moved = !indexes.is_empty();
         if has_moved && kind == IdKind::Loan {
-            // Ordinary and takings loans share their ids, and only this report covers both kinds.
+            // Ordinary and takings loans share one id space, and only this report covers both kinds.
             let loans = self.fetch_documents(ids, indexes.clone(), Report::LoanSecurity, call).await?;
             has_moved = indexes.values().flatten().any(|index| loans[*index].is_none());
         }

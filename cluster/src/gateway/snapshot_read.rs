@@ -7,7 +7,7 @@
 //! ```text
 //! gateway   chooses T = now + lead, and sends the read to one replica of each shard
 //! replica   catches up, then runs the read just before it applies the first entry with a time after T
-//! gateway   after the lead, appends a pulse to each shard that has not responded, so that such an entry exists
+//! gateway   after the lead, appends an empty command to each shard that has not responded, to create such an entry
 //! ```
 //! A replica that has already passed T reports a miss, and the gateway retries with a longer lead. Clocks affect
 //! only the number of attempts, never the result.
@@ -43,11 +43,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The first lead for reading accounts. It must cover one request to a shard's leader.
+/// The lead time of the first attempt to read accounts: how far in the future the cut is. It must cover one
+/// request to a shard's leader.
 const ACCOUNT_CUT_LEAD_TIME: Duration = Duration::from_millis(10);
-/// The first lead for a trial balance, which a follower serves and which is costly to repeat.
+/// The lead time of the first attempt at a trial balance, which a follower serves and which is costly to repeat.
 const TRIAL_BALANCE_LEAD: Duration = Duration::from_millis(40);
-/// The factor by which the lead grows after a miss, and its limit.
+/// The factor by which the lead time grows after a shard misses the cut, up to `CUT_LEAD_TIME_MAX`.
 const CUT_LEAD_GROWTH_FACTOR: u32 = 3;
 const CUT_LEAD_TIME_MAX: Duration = Duration::from_secs(2);
 
@@ -108,8 +109,9 @@ impl Gateway {
         };
         let Some(cut) = cut else {
             let mut parts = self.query_all_shards_and_decode(&query, call).await?;
-            // Until the upgrade, every node reports the same lines, whichever release it runs.
-            // A day that was closed before it keeps its figures.
+            // Clearing accounts are netted only once the cluster is upgraded, so that until then nodes of all
+            // releases report the same lines. A day that was closed before the upgrade keeps its original
+            // amounts.
             let directory = self.context.router.directory();
             let is_final = request.as_of.is_some_and(|day| Some(day) <= directory.gross_clearing_through);
             if Behaviour::new(directory.behaviour).reads_consistent_cuts() && !is_final {
@@ -154,7 +156,8 @@ impl Gateway {
             return Ok(None);
         }
         match self.read_cut(CutRead { query, accounts: None }, call).await {
-            // A full disk accepts no pulse, but the ledger must stay readable.
+            // A shard with a full disk cannot append the entry that completes the cut, but the ledger must stay
+            // readable.
             Err(ServeError::DiskFull(_)) => Ok(None),
             result => result.map(Some),
         }
@@ -197,7 +200,7 @@ impl Gateway {
         })
     }
 
-    /// Reads the cut that is `lead` ahead. Returns `Busy` if a shard missed it.
+    /// Reads the cut that is `lead` in the future. Returns `Busy` if a shard had already passed it.
     async fn attempt_cut(
         &self,
         read: CutRead<'_>,

@@ -51,13 +51,13 @@ fn needs_shard_authorization(permissions: &EffectivePermissions, kind_number: u1
             [Permission::Pay, Permission::TakeRepayments, Permission::Lend].into_iter().any(is_scoped)
                 || reverses_loan_event(body)
         }
-        // The state of a customer or a spending rule can change which operation an agreement is.
+        // The operation that an agreement is authorised as can depend on the state of a customer or a spending rule.
         _agreements_or_limits => true,
     }
 }
 
 impl Gateway {
-    /// Returns an error if any shard would reject the caller's authority for its part of a request.
+    /// Returns an error if any shard would deny the caller permission for its part of a request.
     pub(super) async fn authorise_parts(
         &self,
         kind_number: u16,

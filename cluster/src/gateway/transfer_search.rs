@@ -57,7 +57,7 @@ pub(super) async fn search_transfers(
             }
         }
         if grace_end.is_none() && found.iter().all(|matches| matches.values().any(is_wanted)) {
-            // The caller needs the other half of the remaining time to act on the result.
+            // Wait for at most half of the remaining time, because the caller needs the rest to act on the result.
             let now = Instant::now();
             grace_end = Some(now + grace.min(deadline.saturating_duration_since(now) / 2));
         }

@@ -34,7 +34,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Gateway {
-    /// Returns the audit results of all replicas and any inconsistencies between them, and the codes of those.
+    /// Returns the audit results of all replicas with any inconsistencies between them, and those
+    /// inconsistencies as findings with codes.
     pub(super) async fn verify(
         &self,
         call: &CallContext,
@@ -230,8 +231,8 @@ impl Gateway {
                     Err(error) => errors.push(error),
                 }
             }
-            // The leftovers of a cross-shard payment are cleared without a book command, so replicas can
-            // briefly differ at the same command count. A real divergence persists.
+            // The remaining state of a finished cross-shard payment is cleared without a book command, so
+            // replicas can briefly differ at the same command count. A real divergence persists.
             let is_converged = replicas
                 .windows(2)
                 .all(|pair| (pair[0].commands, &pair[0].digest) == (pair[1].commands, &pair[1].digest));

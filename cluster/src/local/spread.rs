@@ -1,8 +1,8 @@
 //! Evens out the replicas and leaders of a new local cluster, and adapts its Raft timing to shared CPUs.
 //!
-//! Shard `k` is bootstrapped on node `k` (wrapping around) and on the next two nodes. That is even if the
-//! number of shards is a multiple of the number of nodes; otherwise replicas are moved. Node `k` always keeps
-//! its replica of shard `k` and leads it.
+//! Shard `k` is bootstrapped on node `k` (wrapping around) and on the next two nodes. That placement is
+//! balanced if the number of shards is a multiple of the number of nodes; otherwise replicas are moved. Node
+//! `k` always keeps its replica of shard `k` and leads it.
 
 use super::{LocalCluster, LocalError};
 use crate::certificates::write_owner_only_file;

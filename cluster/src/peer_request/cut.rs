@@ -10,8 +10,8 @@ pub struct CutRequest {
     /// The log time of the cut.
     #[prost(uint64, tag = "1")]
     pub log_time: u64,
-    /// The number of slots that the cluster directory assigns to the shard. It differs from the shard's own
-    /// number if a split lies between the two.
+    /// The number of slots that the cluster directory assigns to the shard. It differs from the number that the
+    /// shard serves at the cut if only one of the two reflects a split.
     #[prost(uint32, tag = "2")]
     pub slot_count: u32,
     /// The accounts to read. Empty for a trial balance.

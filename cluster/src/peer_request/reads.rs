@@ -1,8 +1,8 @@
 //! Read-only queries to a shard. **To add a query, add one line to the table below.**
 //!
-//! From protocol [`NAMED_QUERIES_SINCE_PROTOCOL`] on, a query is sent between nodes as its name followed by the client's
-//! message. Released nodes use an earlier protocol that identifies queries by number. Those numbers stay next
-//! to the names for as long as upgrades from such nodes are supported.
+//! From protocol [`NAMED_QUERIES_SINCE_PROTOCOL`] on, a query is sent between nodes as its name followed by the
+//! client's message. Released nodes use an earlier protocol that identifies queries by number. Those numbers
+//! stay next to the names for as long as upgrades from such nodes are supported.
 
 use super::cut::{CutRequest, InFlightTransfers};
 use super::decode_request_message;
@@ -104,7 +104,8 @@ queries! {
     Long Report(line: wire::Command);
     /// The cross-shard payments that receivables are waiting for. Returns [`wire::Transfers`].
     Quick ReceivablePayments;
-    /// The replies to messages about security, both as encoded agreement commands. Since behaviour version 6.
+    /// Previews the shard's replies to messages about loan security. Request and response are encoded agreement
+    /// commands. Since behaviour version 6.
     Quick SecurityReplies(command: Bytes);
     /// Returns [`wire::Ids`] with those of the given loans that this shard holds.
     Quick LoansHere(ids: wire::Ids) = 72;
@@ -136,7 +137,7 @@ queries! {
     /// This shard's decisions on the legs of the given transfers. Returns
     /// `crate::shard::cross_shard_transfer::steps::LegDecision`s.
     Quick Verdicts(ids: wire::Ids) = 76;
-    /// Returns [`wire::MovedReply`].
+    /// The amounts that the given events of a loan moved. Returns [`wire::MovedReply`].
     Quick Moved(query: wire::MovedQuery) = 96;
     /// Returns the business date as a little-endian `i32`, or an empty response if there is none yet.
     Quick BusinessDate = 74;

@@ -190,8 +190,8 @@ impl Gateway {
         }
     }
 
-    /// Creates a login link to this node's console for the caller. A certificate is required, because a link
-    /// login must not outlive a token.
+    /// Creates a login link to this node's console for the caller. A certificate is required, because a login
+    /// created with a token could outlive that token.
     fn create_console_login_link(&self, caller: Option<&Caller>) -> Result<AccessReply, ServeError> {
         let certificate = caller.and_then(|caller| caller.certificate.as_ref());
         if let Some(caller) = caller {
@@ -331,7 +331,7 @@ const SUBJECT_KINDS: [&str; 6] = ["account", "customer", "loan", "proposal", "re
 
 /// Describes an audit query, for recording in the audit stream.
 fn describe_audit_query(query: &AuditQuery) -> String {
-    // An id is preceded by its kind, if anything. Any other text may be a customer's name.
+    // Only an id, optionally preceded by its kind, is recorded. Any other text may be a customer's name.
     let id = query.about.split_once(' ').filter(|(kind, _)| SUBJECT_KINDS.contains(kind));
     let id = id.map_or(query.about.as_str(), |(_, id)| id);
     let is_id = id.bytes().all(|byte| byte.is_ascii_digit() || byte == b'/');

@@ -1,8 +1,9 @@
 //! Detects that every shard that the node leads has a long queue, so that payments can be rejected on arrival.
 //!
-//! A shard rejects a command when its queue is full, but by then the call has been routed, authenticated and decoded.
-//! This gate runs before the router, so it cannot know a call's shard. It therefore closes only if the node has no shard
-//! with spare capacity, and ignores a shard that is stalled: calls for the other shards must still get through.
+//! A shard rejects a command when its queue is full, but by then the call has been routed, authenticated and
+//! decoded. This gate runs before the router, so it cannot know a call's shard. It therefore rejects calls only
+//! if the node has no shard with spare capacity, and ignores a shard that is stalled: calls for the other
+//! shards must still get through.
 
 use crate::gateway::Gateway;
 use std::collections::BTreeMap;
@@ -10,8 +11,9 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A queue is long from this size, which includes the four entry batches in flight, or from this many commands, including
-/// requests that are being merged. Both are below the shard's own limits, and leave it enough work to stay busy.
+/// A queue counts as long once it reaches this size, including the four entry batches in flight, or holds
+/// `LONG_QUEUE_COMMANDS` commands, including requests that are being merged. Both thresholds are below the
+/// shard's own limits, and leave it enough work to stay busy.
 const LONG_QUEUE_KIB: u64 = 8 << 10;
 const LONG_QUEUE_COMMANDS: u64 = 896;
 /// How long a sample of the queues is used.

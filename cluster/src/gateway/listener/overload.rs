@@ -18,8 +18,8 @@ use std::pin::Pin;
 /// The path prefixes of the calls that can be rejected.
 const SHEDDABLE_PATH_PREFIXES: [&str; 3] = ["/fen.v1.Ledger/", "/fen.v1.History/", "/v1/"];
 
-/// With fewer calls in flight, the shards' backlog rejects nothing on arrival. A few clients with large batches keep a
-/// long queue on purpose, and would only send them again.
+/// The number of calls in flight below which none is rejected because of the shards' backlog. A few clients
+/// with large batches keep the queue long on purpose, and would only resend rejected batches.
 const BACKLOG_CALLS_MIN: usize = 128;
 
 /// Returns the name of a payment call in the metrics, or `None` for any other call.
@@ -65,7 +65,7 @@ impl OverloadControl {
         if !is_backlogged && let Some(call) = self.shedder.admit_call().await {
             return Ok((request, Some(call)));
         }
-        // The call has not been routed, so only the names above are known to be valid.
+        // The call has not been routed, so its path may be arbitrary. Only payment calls get their own label.
         let call = payment.unwrap_or("other");
         metrics::counter!("fen_calls_total", "call" => call, "outcome" => "busy").increment(1);
         metrics::counter!("fen_calls_shed_total").increment(1);

@@ -45,7 +45,8 @@ pub(super) fn account_report_command(op: &str, account: u128) -> ParsedCommand {
     parse_command_from_fields(op, vec![("account_id".into(), Json::Text(account.to_string().into()))])
 }
 
-/// Converts a value of the query string. It stays a string unless it is a valid value of a flag.
+/// Converts a query string value to JSON. It becomes a boolean if the parameter is a flag and the value is
+/// `true` or `false`; otherwise it stays a string.
 pub(super) fn query_value_to_json(value: &str, is_flag: bool) -> Json<'_> {
     value.parse::<bool>().ok().filter(|_| is_flag).map_or_else(|| Json::Text(value.into()), Json::Boolean)
 }

@@ -29,7 +29,7 @@ const API_OVERVIEW_TEXT: &str = "A double-entry ledger API for users and tools. 
 
 const JSON_MEDIA_TYPE: &str = "application/json";
 const BINARY_MEDIA_TYPE: &str = "application/octet-stream";
-/// The released route of all loan events, whose path parameter is the operation.
+/// The route that released versions use for all loan events. Its path parameter is the operation.
 const LOAN_EVENTS_PATH: &str = "/v1/loans/{what}";
 
 /// The calls that can return an error response.

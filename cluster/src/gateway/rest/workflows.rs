@@ -113,7 +113,7 @@ enum WorkflowAccessError {
     Authentication(#[from] AuthenticationError),
 }
 
-/// Returns the services as the caller, who presented a token or a certificate.
+/// Returns the workflows, acting on behalf of the caller, who is authenticated by a token or a certificate.
 fn services_for_caller(parts: &Parts) -> Result<UserWorkflows, WorkflowAccessError> {
     let host = parts.extensions.get::<Arc<dyn Host>>().ok_or(WorkflowAccessError::NoHost)?;
     let authorization = parts.headers.get(header::AUTHORIZATION).filter(|_| host.accepts_tokens());

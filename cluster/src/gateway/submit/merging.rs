@@ -4,8 +4,8 @@
 //! each direction. The queue and its guarantees are those of the client library ([`fen_api::batching`]): after any
 //! failure of a merged command, each request sends its own events.
 //!
-//! **Invariant.** Requests are authorised before they are merged, and only those with the same identity in the log share a
-//! command. The shard therefore checks and records each transfer as if it had been sent alone.
+//! **Invariant.** Requests are authorised before they are merged, and only those with the same identity in the
+//! log share a command. The shard therefore checks and records each transfer as if it had been sent alone.
 
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -27,12 +27,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Larger requests are sent alone. Merging them saves little, and lowers the goodput under overload.
+/// The maximum number of transfers in a request that is merged. Merging larger requests saves little, and
+/// lowers the goodput under overload.
 const REQUEST_TRANSFERS_MAX: usize = 64;
 /// The timeout of a merged command. Its requests then continue alone, until their own deadlines.
 const MERGED_COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
-/// The numbers of unfinished requests and of their transfers beyond which a queue's further requests are sent alone, so that the
-/// shard's own limits apply to them.
+/// The limits on a queue's unfinished requests and on their transfers. Beyond either limit, further requests
+/// are sent alone, so that the shard's own limits apply to them.
 const UNFINISHED_REQUESTS_MAX: usize = 2_048;
 const UNFINISHED_TRANSFERS_MAX: usize = 16_384;
 /// The number of queues at which idle ones are removed.
@@ -131,13 +132,14 @@ fn mergeable_transfers(
 }
 
 impl MergeQueue {
-    /// Returns whether a request of this size may join. The unfinished ones are assumed to be as large.
+    /// Returns whether a request with this many transfers may join the queue. Each unfinished request is
+    /// assumed to have the same size.
     fn has_capacity_for(&self, transfers: usize) -> bool {
         let requests = self.unfinished_request_count();
         requests <= UNFINISHED_REQUESTS_MAX && requests * transfers <= UNFINISHED_TRANSFERS_MAX
     }
 
-    /// Returns about the number of unfinished requests, each of which holds a reference.
+    /// Returns the approximate number of unfinished requests, each of which holds a reference to the queue.
     fn unfinished_request_count(&self) -> usize {
         Arc::strong_count(&self.0) - 1
     }
