@@ -13,7 +13,8 @@ rules! {
     accepts_repayments_of_closed_loans since SECOND;
     /// A credit decision cannot use shared data about a customer whose record forbids sharing.
     enforces_customer_data_sharing since FOURTH;
-    /// The bank's first day-end leaves today's postings on their date.
+    /// If the bank's first business date is the current calendar date, the first day-end starts it at midnight,
+    /// so that earlier postings of that day keep their date.
     starts_first_day_at_midnight since FIFTH;
     /// A change on a day that is closed together with other days is booked on that day, even if nothing earns
     /// interest.
@@ -27,25 +28,26 @@ rules! {
     separates_funder_interest since FIFTH;
     /// A loan's record stores the behaviour version under which its position was posted.
     records_posting_behaviour since FIFTH;
-    /// Their payables and receivables are settled by client transfers.
+    /// Client transfers can settle the payables and receivables of funders, subsidy providers, compensating
+    /// parties and loan buyers.
     settles_counterparties_by_transfer since FIFTH;
-    /// The observation period starts on the first new repayment date and lasts at least to the end of the
-    /// second.
+    /// A restructured loan's observation period starts on the first new repayment date and lasts at least
+    /// through the second one.
     observes_from_first_new_repayment since FIFTH;
-    /// Interest for the days before the sale remains income, whether or not it was billed or suspended; the
-    /// buyer owes it.
+    /// Interest for the days before a loan is sold remains income, whether or not it was billed or suspended;
+    /// the buyer owes it.
     keeps_interest_before_sale since FIFTH;
     /// The sale of a loan must name a buyer.
     requires_loan_buyer since FIFTH;
     /// A further draw over the full term is included in an instalment that is due the same day.
     includes_draws_of_due_days since FIFTH;
-    /// An unpaid claim becomes a loan regardless of limits; the discount on claims that the bank bought
-    /// accrues daily.
+    /// An unpaid receivable becomes a loan regardless of lending limits; the discount on receivables that the
+    /// bank bought accrues daily.
     converts_claims_regardless_of_limits since FIFTH;
     /// A closed customer can neither owe more on a loan nor be paid from it.
     rejects_loan_events_of_closed_customers since FIFTH;
-    /// Events must also satisfy each other's rules in date order: no charge-off after an earlier-dated write-
-    /// off, and no refund dated before the receipt.
+    /// A loan's events must also be valid in order of effective date: no charge-off after an earlier-dated
+    /// write-off, and no refund dated before the payment that it refunds.
     checks_events_in_date_order since FIFTH;
     /// An event that later events depend on cannot be removed, and the rejection states this.
     reports_dependent_events since FIFTH;
@@ -65,8 +67,8 @@ rules! {
     /// Amounts due on the settlement date accrue no interest for that day, even if interest follows the
     /// balance.
     exempts_dues_on_settlement_day since FIFTH;
-    /// A bullet loan accrues daily once its days differ: after a further draw, a change of rate or due date,
-    /// or a change in the principal that interest follows.
+    /// A bullet loan switches to daily accrual once its interest is no longer the same for every day: after a further
+    /// draw, a change of rate or due date, or a change in the principal on which interest is calculated.
     accrues_bullet_loans_daily since FIFTH;
     /// The days before a prepayment accrue interest once, even if part of it was already paid or the
     /// prepayment is too small to cover it.
@@ -100,8 +102,8 @@ rules! {
     counts_advance_interest_net_of_subsidy since SIXTH;
     /// A period that a rescheduling lengthens or shortens is charged pro rata.
     prorates_rescheduled_periods since SIXTH;
-    /// Moving a due date does not change what past days cost. An overdue instalment accrues again from the
-    /// day of the move, a paid one cannot be moved, and none can be moved into the past.
+    /// Moving a due date does not change the interest for past days. An overdue instalment accrues again from
+    /// the day of the move, a paid one cannot be moved, and none can be moved into the past.
     keeps_past_days_when_moving_due_dates since SIXTH;
     /// The number of instalments cannot change once all of them are past, because the new ones would repay
     /// nothing.
@@ -111,16 +113,18 @@ rules! {
     keeps_closed_periods_closed since SIXTH;
     /// The charges of the instalments that a shorter term removes are due with the new last instalment.
     keeps_charges_of_removed_instalments since SIXTH;
-    /// With interest on the balance, a late fee is a share of what the instalment billed, not of its plan.
+    /// With interest on the balance, a late fee is a share of the instalment's billed amount, not of its
+    /// planned amount.
     bases_late_fees_on_billed_amounts since SIXTH;
     /// A new plan never lowers an instalment's fee below the part that was waived.
     keeps_waived_instalment_fees since SIXTH;
-    /// Interest-free periods cost nothing in a settlement, a prepayment or a new schedule, and no event loses
-    /// deferred interest or bills it twice.
+    /// No interest is charged for interest-free periods in a settlement, a prepayment or a new schedule, and no
+    /// event loses deferred interest or bills it twice.
     honours_interest_grace since SIXTH;
     /// A further draw changes no instalment that is past, and accrues fixed interest only from its own date.
     keeps_past_days_when_drawing since SIXTH;
-    /// A backdated draw or rescheduling gets the subsidy that its plan needed then, even if later events need less.
+    /// A backdated draw or rescheduling may claim the subsidy that the schedule required on its effective date,
+    /// even if later events reduce that requirement.
     allows_subsidy_of_backdated_plan since SIXTH;
     /// A draw, rescheduling or reversal is not rejected because an earlier event would be invalid with more subsidy
     /// than the loan has.
@@ -130,8 +134,8 @@ rules! {
     /// With interest on the balance, an instalment that has fallen due is never recalculated, and the last one
     /// bills the interest that instalments paid in advance have left unbilled.
     fixes_billed_instalments since SIXTH;
-    /// No part of an advance payment is an overpayment while principal is owed: neither the rounding
-    /// remainder of a spread payment, nor the part of the last instalment that exceeds its level.
+    /// No part of an advance payment is an overpayment while principal is owed: neither the rounding remainder
+    /// of a spread payment, nor the part of the last instalment that exceeds the regular instalment amount.
     allocates_whole_advance_payment since SIXTH;
     /// A settlement adds no interest for an instalment that has already fallen due.
     settles_past_instalments_as_billed since SIXTH;
@@ -150,8 +154,8 @@ rules! {
     ends_fixed_interest_with_principal since SIXTH;
     /// After a charge-off, principal that is paid on or after its due date does not lower the interest of earlier days.
     keeps_interest_after_charge_off since SIXTH;
-    /// The term cannot change after an early settlement, because the settled principal would be charged
-    /// again. A further draw lifts this unless the interest is fixed.
+    /// The term cannot change after an early settlement, because interest would be charged on the settled
+    /// principal again. A further draw lifts this restriction unless the interest is fixed.
     rejects_term_changes_after_settlement since SIXTH;
     /// No new rate, prepayment or draw charges more on principal that an early settlement repaid.
     keeps_settlement_final since SIXTH;
@@ -171,7 +175,7 @@ rules! {
     rejects_draws_in_non_accrual since SIXTH;
     /// A new rate, term or last due date must be within the product's limits.
     checks_product_limits_on_reschedule since SIXTH;
-    /// A write-off takes the settlement amount of its day, and all of that amount can be recovered.
+    /// A write-off is for the payoff amount on its date, and all of that amount can be recovered.
     writes_off_amount_owed since SIXTH;
     /// Interest that was paid for future days reduces the loss of a charge-off, instead of being income.
     charges_off_net_of_advance_interest since SIXTH;

@@ -23,7 +23,7 @@ pub(crate) fn interest_factor(
 pub(crate) struct ExactInterest {
     numerator: u128,
     denominator: u128,
-    /// The overflow part, which is added to the fraction.
+    /// The part of the value that does not fit in `numerator / denominator`. It is added to that fraction.
     overflow: Option<BigRational>,
 }
 

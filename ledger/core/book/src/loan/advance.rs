@@ -16,7 +16,8 @@ use fen_terms::Day;
 pub(super) struct AdvancePayments {
     /// The principal and interest of each instalment, by row key.
     paid: Vec<(u32, Parts)>,
-    /// The end of the schedule from which the instalments were paid without a gap, if any.
+    /// `NextInstalments` if the instalments were paid in order from the next one, `LastInstalments` if in order
+    /// from the last one, and otherwise `None`.
     order: Option<InAdvance>,
 }
 
@@ -138,8 +139,8 @@ impl LoanLifecycle<'_> {
         self.assign_subsidy_to_rows();
     }
 
-    /// Applies interest that was paid for future days, and returns the amounts that are still owed. What the rows
-    /// cannot absorb reduces the charges that have accrued but are not billed yet.
+    /// Applies interest that was paid for future days to the debt, and returns the amounts that are still owed. Any of
+    /// that interest that cannot be allocated to rows reduces the interest, fees and penalties not yet billed.
     pub(super) fn net_debt_for_write_off(&mut self, on: Day) -> Parts {
         self.apply_unearned_interest(on);
         let mut owed = self.owed_on_settlement(on);

@@ -1,6 +1,5 @@
-//! Rules shared by all changes to a schedule: payments in advance follow the change, a concession to an
-//! overdue borrower starts the watch period, a period of irregular length is prorated, and due dates stay
-//! distinct.
+//! Rules shared by all changes to a schedule: advance payments are reallocated to the new schedule, a concession to an
+//! overdue borrower starts the watch period, a period of irregular length is prorated, and due dates stay distinct.
 
 use super::lifecycle::{Effect, LoanLifecycle};
 use super::product::percent_exceeds;
@@ -73,8 +72,8 @@ impl LoanLifecycle<'_> {
         days.scan(start, roll).collect()
     }
 
-    /// Records how the period that ends on a due date is charged, before that date changes. A period that
-    /// returns to the same dates is charged as before.
+    /// Records how the period that ends on a due date is charged, before that date changes. If a later change
+    /// restores the period's dates, it is charged as before.
     pub(super) fn record_period_ending_on(&mut self, due_on: Day) {
         let row = self.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on == due_on);
         if let Some(span) = row.and_then(|row| row.span) {
@@ -102,7 +101,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns a period as it is charged after the changes so far.
+    /// Returns the span recorded for a period's dates by an earlier rescheduling, or `span` itself if there is none.
     pub(super) fn charged_period(&self, span: Span) -> Span {
         self.changed_periods.spans.iter().copied().find(|known| has_same_dates(known, &span)).unwrap_or(span)
     }

@@ -28,7 +28,7 @@ const LOANS_PER_THREAD_MIN: usize = 20_000;
 struct ProductLoanTotals {
     posted: Position,
     exposure: Money,
-    /// The number of borrowers with a list of open loans, and the total of those loans.
+    /// The number of borrowers with a list of open loans. `listed` is the total principal of those loans.
     borrowers: u32,
     listed: Money,
     earning: ProductUnbilledInterest,
@@ -168,11 +168,12 @@ impl Loans {
             unbilled = run.unbilled_accrual();
             run.compact
         });
-        // Newer behaviour versions wake the loan on the next day. See `share_anew`.
+        // After a behaviour upgrade, the next day-end reposts the loan. See `schedule_funder_reallocation`.
         let is_repost_pending = compact.is_none()
             && !loan.behaviour.separates_funder_interest()
             && self.behaviour.separates_funder_interest();
-        // A repricing wakes the loan earlier, and still does if a later product version withdrew it.
+        // A pending repricing brings the loan's wake date forward. The earlier date remains even if a later
+        // product version withdraws the repricing.
         let wakes_in_time = |wakes_on| {
             let (expected, stored) =
                 (self.wake_date_with_repricing(slot, wakes_on, accounts), record.wakes_on());
@@ -200,7 +201,7 @@ impl Loans {
 }
 
 /// Returns whether two representations of a loan's unbilled interest give the same amount on two sample days.
-/// Their lines may differ.
+/// They may consist of different balances and rates.
 fn are_accruals_equivalent(one: &UnbilledAccrual, other: &UnbilledAccrual, as_of: Day) -> bool {
     let mut difference = ProductUnbilledInterest::default();
     difference.replace_accrual(one, other);

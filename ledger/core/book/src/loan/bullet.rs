@@ -1,8 +1,8 @@
 //! Bullet loans: a single instalment that carries the interest of all periods.
 //!
-//! While a bullet loan runs as disbursed, its interest is a fixed amount that accrues evenly. Once its days
-//! differ (after a further draw, a change of rate or due date, or when interest follows the principal
-//! balance), each day accrues interest on that day's balance at that day's rate, as for any other loan.
+//! While a bullet loan runs as disbursed, its interest is a fixed amount that accrues evenly. Once the interest is no
+//! longer the same for every day (after a further draw, a change of rate or due date, or when interest follows the
+//! principal balance), each day accrues interest on that day's balance at that day's rate, as for any other loan.
 //!
 //! **Limits.** Interest stays fixed for flat-rate loans, for bullet loans with initial interest-free periods,
 //! and for loans under earlier behaviour versions.

@@ -90,7 +90,8 @@ impl LoanLifecycle<'_> {
         self.rows.iter().rposition(|row| row.kind == RowKind::Extra).unwrap_or(0)
     }
 
-    /// Applies a waiver of fees or penalties. One that clears arrears is a concession, and cures nothing.
+    /// Applies a waiver of fees or penalties. A waiver that lowers the days past due is a concession: it starts
+    /// the watch period and does not end non-accrual.
     pub(super) fn waive_charges(
         &mut self,
         on: Day,

@@ -17,7 +17,7 @@ use super::money::Money;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct WaivedInterest {
     row_key: u32,
-    /// The highest days past due while it was unpaid. See `suspense.rs`.
+    /// The loan's highest days past due while this interest was unpaid. See `suspense.rs`.
     mark: u32,
     amount: Money,
 }

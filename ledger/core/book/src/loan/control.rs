@@ -233,7 +233,8 @@ pub(crate) struct TransferLeg {
 const CONTRA_ROLE_PAIRS: [(Role, Role); 2] =
     [(Role::InterestIncome, Role::InterestAccrued), (Role::ProvisionExpense, Role::Provision)];
 
-/// From behaviour version 5, also income against suspense, when it is suspended or released.
+/// The role pairs from behaviour version 5 on. They also book income against suspense when the income is
+/// suspended or released.
 const ROLE_PAIRS_V5: [(Role, Role); 4] = [
     CONTRA_ROLE_PAIRS[0],
     CONTRA_ROLE_PAIRS[1],
@@ -242,8 +243,8 @@ const ROLE_PAIRS_V5: [(Role, Role); 4] = [
 ];
 
 /// Writes the transfers that effect a change, deterministically, so that every replica posts equal changes
-/// identically. Paired roles get their own transfers, preceded by the remainder as matched by
-/// [`match_legs_in_role_order`].
+/// identically. Offsetting changes in a pair of roles get a transfer of their own. Those transfers come last,
+/// after the remaining amounts, which are matched by [`match_legs_in_role_order`].
 ///
 /// # Panics
 /// Panics if debits and credits differ.

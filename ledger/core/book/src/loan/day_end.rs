@@ -7,12 +7,12 @@ use super::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::Outcome;
 use crate::quantity::BusinessDate;
 
-/// Maximum number of loans in a chunk. The same budget units are also spent on postings made for all loans of
-/// a product.
+/// Maximum number of loans in a day-end chunk. This is the chunk's budget in units: each loan uses one unit,
+/// and postings made for all loans of a product use units too.
 pub const CHUNK_LOANS: usize = 16_384;
 
-/// Maximum number of timestamps per unit: a loan's repricing, collection and automatic write-off, and its
-/// product's transfers if the chunk has no other loan of that product.
+/// Maximum number of timestamps per budget unit. They cover a loan's repricing, collection and automatic
+/// write-off, and its product's transfers if the chunk has no other loan of that product.
 const TIMESTAMPS_PER_UNIT: usize = 128;
 
 /// [`TIMESTAMPS_PER_EVENT`] as a count.

@@ -75,7 +75,7 @@ impl LoanLifecycle<'_> {
             // The share of the draw that would have fallen on past instalments goes to the last instalment.
             self.recalculate_instalments(past, self.actual_balance_cutoff());
         } else if !starts_schedule && !self.changed_periods.spans.is_empty() && !self.is_interest_fixed() {
-            // The plan charges every listed period in full.
+            // The plan charges every period in full, so recalculate to prorate the rescheduled ones.
             self.recalculate_instalments(self.first_due_after(on), self.actual_balance_cutoff());
         }
         self.apply_instalment_fees(on);
@@ -85,8 +85,8 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    /// Sets aside a draw's interest for its first day, if an earlier event of that day has moved the start of the current
-    /// period to the next.
+    /// Adds the interest for a draw's first day to the current instalment's `interest_settled`, if an earlier
+    /// event on that day has moved the start of the current period to the next day.
     fn charge_day_of_draw(&mut self, amount: Money, on: Day) {
         let applies = self.event_behaviour.keeps_past_days_when_drawing() && !self.is_interest_fixed();
         let current =
@@ -106,9 +106,9 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Starts the current period of a loan that had none before a draw. The prepayment that removed its instalments has
-    /// charged the earlier days. If it has charged this day too, the prepaid principal is still in today's balance,
-    /// so the period starts tomorrow.
+    /// Sets the start of the current period after a draw on a loan whose instalments a prepayment had removed.
+    /// That prepayment has already charged interest for the earlier days. If it has charged for today too, the
+    /// prepaid principal is still in today's balance, so the period starts tomorrow.
     fn start_restored_period(&mut self, on: Day) {
         let accrues_on_balance =
             self.contract.interest_on == InterestOn::Balance && !self.is_interest_fixed();
@@ -137,8 +137,8 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Lowers the level of each past instalment to what it billed. One that was below its level, because
-    /// little principal was left, would otherwise take principal of a new draw.
+    /// Lowers the level (the constant amount) of each past instalment to the amount that it billed. An instalment that
+    /// billed less, because little principal was left, would otherwise be assigned principal of a new draw.
     fn cap_past_instalment_amounts(&mut self, on: Day, starts_schedule: bool) {
         if !self.event_behaviour.keeps_past_days_when_drawing() {
             return;
@@ -164,8 +164,8 @@ impl LoanLifecycle<'_> {
         self.instalment_row_indices().skip(self.schedule_start().instalments).count().saturating_sub(1)
     }
 
-    /// Sets aside the fixed interest that the current period has accrued by a day, so that interest added to
-    /// the period accrues only over its remaining days.
+    /// Freezes the fixed interest that the current period has accrued by a day, so that interest added to the
+    /// period accrues only over its remaining days.
     fn freeze_accrued_fixed_interest(&mut self, on: Day) {
         if !self.is_interest_fixed() || !self.event_behaviour.keeps_past_days_when_drawing() {
             return;
@@ -180,8 +180,8 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns the index of the first instalment that takes a share of a whole-term draw. An instalment due
-    /// on that day does.
+    /// Returns the index of the first instalment that takes a share of a draw spread over the whole term. An
+    /// instalment due on the day of the draw is included.
     fn first_instalment_for_draw(&self, on: Day) -> usize {
         if !self.contract.behaviour.includes_draws_of_due_days() {
             return self.first_due_after(on);
@@ -277,8 +277,8 @@ impl LoanLifecycle<'_> {
         };
     }
 
-    /// Raises the last level instalment to the amount of the previous one if it is planned smaller. It owes
-    /// the remainder, whatever that turns out to be.
+    /// Raises the level (the constant amount) of the last equal instalment to that of the previous one, if it
+    /// is planned smaller. The last instalment repays the remaining principal in any case.
     fn raise_last_instalment_level(&mut self) {
         let indices: Vec<usize> = self.instalment_row_indices().collect();
         let [.., before, last] = indices.as_slice() else { return };

@@ -103,7 +103,7 @@ impl Loans {
                     let compare =
                         |((name, posted), (_, correct))| LoanAmountDiscrepancy { name, posted, correct };
                     let recalculated: Vec<_> = pairs.map(compare).filter(is_different).collect();
-                    // The recalculation gives the exact amount, so the bound would report it twice.
+                    // If the recalculation reports the exact interest income, drop the non-accrual check's duplicate.
                     if recalculated.iter().any(|difference| difference.name == INTEREST_INCOME_LABEL) {
                         differences.retain(|difference| difference.name != NON_ACCRUAL_INCOME_LABEL);
                     }
@@ -172,8 +172,9 @@ fn sum_outstanding(state: &LoanLifecycle<'_>, is_included: impl Fn(&&Row) -> boo
     state.rows.iter().filter(is_included).map(Row::outstanding).sum()
 }
 
-/// Returns the highest income from interest and penalties that L4 allows, if the loan is in non-accrual or was written
-/// off in non-accrual. A restructured loan accrues income again, so only its recalculation can check it.
+/// Returns the highest income from interest and penalties that invariant L4 in `docs/loans.md` allows, if the
+/// loan is in non-accrual or was written off in non-accrual. A restructured loan accrues income again, so its
+/// income can be checked only by recalculating it.
 fn non_accrual_income_max(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Option<Money> {
     let days_at_write_off = state.written_off_on.and_then(|on| {
         let oldest = state.rows.iter().find(|row| row.written_off.total().is_positive())?;

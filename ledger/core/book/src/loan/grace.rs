@@ -71,7 +71,7 @@ impl LoanLifecycle<'_> {
         deferred
     }
 
-    /// Returns the same interest, rounded.
+    /// Returns the interest that earlier periods have deferred to the instalment with this index, rounded.
     pub(super) fn deferred_interest(&self, index: usize) -> Money {
         self.exact_deferred_interest(index, self.actual_balance_cutoff()).round(self.contract)
     }
@@ -111,15 +111,17 @@ impl LoanLifecycle<'_> {
         self.recalculate_interest_on_balance(on);
     }
 
-    /// Fixes the billed subsidies, which after a rate change depend on the periods that deferred to each row.
+    /// Freezes the billed subsidies before the grace period changes. After a rate change, a row's subsidy
+    /// depends on which periods deferred interest to that row.
     pub(super) fn fix_subsidies_before_grace_changes(&mut self, on: Day) {
         if self.subsidises_by_day && self.contract.terms.grace.interest > 0 {
             self.fix_billed_subsidies(on);
         }
     }
 
-    /// With interest on the balance, an advance payment pays the interest so far on the first instalment that
-    /// bills any. Moves those payments to the current instalment, which is about to bill that interest itself.
+    /// Moves the interest paid on future instalments to the current instalment, which is about to bill that
+    /// interest. Applies only with interest on the balance, where an advance payment records the interest
+    /// accrued so far on the first instalment that bills any interest.
     pub(super) fn move_paid_interest_to_current(&mut self, current: usize) {
         if self.contract.interest_on != InterestOn::Balance {
             return;
@@ -166,8 +168,9 @@ impl LoanLifecycle<'_> {
         row.map_or(Money::ZERO, |row| row.interest_planned)
     }
 
-    /// A plan puts deferred interest into the instalment that bills it. If the interest is fixed, this moves an
-    /// amount of it to the periods from `first` in which it accrues, in proportion to their days.
+    /// If the interest is fixed, spreads `amount` of deferred interest over the periods from `first` in which
+    /// it accrues, in proportion to their days. A plan initially assigns all deferred interest to the
+    /// instalment that bills it.
     pub(super) fn spread_deferred_interest(&mut self, first: usize, amount: Money) {
         let Some(billing) = self.deferred_interest_billing_row(first).filter(|_| self.is_interest_fixed())
         else {
@@ -195,8 +198,8 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Completes a new plan for the instalments from `first`, which knows nothing of the interest that earlier
-    /// periods deferred. That interest is due on top of a level instalment.
+    /// Adds the interest that earlier periods deferred to a new plan for the instalments from `first`, which
+    /// does not include it. That interest is due in addition to the equal instalment amount.
     pub(super) fn plan_deferred_interest(&mut self, first: usize) {
         let Some((billing, start)) =
             self.deferred_interest_billing_row(first).zip(self.instalment_row_indices().nth(first))
@@ -220,8 +223,8 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns the keys of the instalments that must stay even if nothing is due on them, because the grace
-    /// counts instalments.
+    /// Returns the keys of the instalments that must not be removed even if nothing is due on them, because the
+    /// grace period is measured in instalments.
     pub(super) fn rows_in_grace(&self) -> Vec<u32> {
         let grace = self.grace_of_instalments();
         let count = usize::from(grace.interest.max(grace.interest_free));

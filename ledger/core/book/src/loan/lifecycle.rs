@@ -77,7 +77,7 @@ pub struct ChargedOff {
     pub outstanding: Parts,
     /// The amounts paid.
     pub paid: Parts,
-    /// The amount credited back.
+    /// The principal credited back by chargebacks and excess refunds.
     pub credited: Money,
 }
 
@@ -156,7 +156,7 @@ pub struct LoanLifecycle<'a> {
     pub charges: Vec<Charged>,
     /// The amount paid in excess of everything owed.
     pub overpaid: Money,
-    /// The repayments from which the overpaid balance came, oldest first.
+    /// The repayments from which the overpaid balance came, oldest first: index in `effects`, date and amount.
     pub(super) overpaid_from: Vec<(usize, Day, Money)>,
     /// The effect of each event, in the order applied.
     pub effects: Vec<Effect>,
@@ -170,8 +170,8 @@ pub struct LoanLifecycle<'a> {
     pub sold: Option<Sold>,
     /// The day up to which penalty interest is calculated.
     pub(super) penalties_accrued_to: Day,
-    /// Whether the loan was settled early and in full, with interest up to that day. If so, it is never
-    /// repriced again.
+    /// Whether the loan was settled early and in full, with interest up to that day. If so, its interest is
+    /// never recalculated.
     pub(super) is_settled_early: bool,
     /// The early settlements, in date order.
     pub(super) settlements: Vec<EarlySettlement>,
@@ -187,8 +187,8 @@ pub struct LoanLifecycle<'a> {
     pub(crate) posting_behaviour: Behaviour,
     /// The behaviour version of the event that is being applied.
     pub(super) event_behaviour: Behaviour,
-    /// With interest on the balance, the instalments due before this day are final. `None` until an event
-    /// follows that rule.
+    /// With interest on the balance, the instalments due before this day are final. `None` until an event is
+    /// applied under a behaviour version that makes billed instalments final.
     pub(super) billed_before: Option<Day>,
     /// How the periods are charged after changes to the schedule.
     pub(super) changed_periods: ChangedPeriods,
@@ -202,19 +202,19 @@ pub struct LoanLifecycle<'a> {
     pub(super) set_aside_subsidy_fractions: BTreeMap<u32, BigRational>,
     /// The loan's highest days past due while a row's interest was unpaid, by row key. See `suspense.rs`.
     pub(super) interest_marks: BTreeMap<u32, u32>,
-    /// The same for a row's penalties.
+    /// The loan's highest days past due while a row's penalties were unpaid, by row key.
     pub(super) penalty_marks: BTreeMap<u32, u32>,
-    /// The waived penalties, each with the mark of its row at that time.
+    /// The waived penalties, each with its row's value in `penalty_marks` at the time of the waiver.
     pub(super) waived_penalties: Vec<(u32, Money)>,
     /// The amount that would have settled the loan when it was written off.
     pub(crate) owed_at_write_off: Money,
     /// The interest and principal that were forgiven.
     pub(super) concessions: ForgivenDebt,
-    /// The price and its result, if the loan was sold for a price.
+    /// The price and the gain or loss, if the loan was sold for a price.
     pub(super) sale_price: Option<SalePriceAndGain>,
     /// The disbursement fees since the loan was last fully repaid.
     pub(super) fee_schedules: Vec<FeeAmortisation>,
-    /// Present while the latest events are changes of rate.
+    /// The plan before the day's first change of rate. Present only while the latest events are changes of rate.
     pub(super) plan_before_rate_change: Option<PlanBeforeRateChange>,
     pub(super) next_key: u32,
 }
@@ -247,8 +247,8 @@ impl<'a> LoanLifecycle<'a> {
         Ok(lifecycle)
     }
 
-    /// Returns this state as an event of a behaviour version would find it, so that the payoff amount is the
-    /// one that a settlement will charge.
+    /// Returns this state prepared for an event of the given behaviour version, so that the payoff amount is
+    /// the one that a settlement under that version will charge.
     pub(super) fn with_event_behaviour(mut self, behaviour: Behaviour) -> Self {
         if behaviour.applies_corrections_to_existing_loans() {
             self.event_behaviour = self.event_behaviour.max(behaviour);
@@ -388,7 +388,8 @@ impl<'a> LoanLifecycle<'a> {
     /// Applies a draw, and returns the amounts that were withheld from it or paid from an overpayment.
     fn disburse(&mut self, amount: Money, on: Day) -> Result<Parts, LoanStatus> {
         self.check_drawable()?;
-        // After a newer, backdated event, an older draw has no original result to keep.
+        // If a backdated event of a newer behaviour version precedes this draw, the draw's original result no
+        // longer holds, so it uses the newer version.
         self.event_behaviour = self.event_behaviour.max(self.posting_behaviour);
         if !self.outstanding().principal.is_positive() {
             self.watched = None;
@@ -402,7 +403,7 @@ impl<'a> LoanLifecycle<'a> {
         Ok(self.apply_overpaid_balance(on) + withheld)
     }
 
-    /// Applies a new rate. A lower rate for the whole product is no concession to this borrower.
+    /// Applies a new rate. A product-wide repricing is not a concession to this borrower, so it starts no watch period.
     fn apply_rate(&mut self, rate: Percent, effect: &mut Effect) -> Result<(), LoanStatus> {
         let (on, watched) = (effect.on, self.watched);
         self.amend_schedule(effect, |state| state.change_rate(rate, on))?;
@@ -482,10 +483,12 @@ impl<'a> LoanLifecycle<'a> {
         }
     }
 
-    /// Returns the day up to which the actual balance affects the schedule. A charge-off freezes the
-    /// schedule. If the day of a repayment of principal accrues, and is the last day of the loan or of a period, that
-    /// day is included, because the interest up to its end is certain and already payable. So it is if the current
-    /// instalment has billed that interest.
+    /// Returns the day up to which the actual balance affects the schedule. A charge-off freezes the schedule
+    /// at its date.
+    ///
+    /// If principal was repaid on `day` and that day accrues interest, the day is included in three cases: it
+    /// is the last day of the loan, it is the last day of a period, or the current instalment has already
+    /// billed its interest. The interest up to the end of the day is then certain and already payable.
     pub(super) fn repricing_cutoff(&self, day: Day) -> Day {
         let latest = self.movements.iter().map(|(day, _)| *day).fold(day, Day::max);
         let ends_period = |row: &Row| row.kind == RowKind::Instalment && row.due_on == latest;
@@ -498,7 +501,8 @@ impl<'a> LoanLifecycle<'a> {
         self.charged_off.map_or(day, |charged_off| charged_off.on.min(day))
     }
 
-    /// Returns whether interest was paid in advance on the current instalment, and it carries none to later ones.
+    /// Returns whether interest was paid in advance on the current instalment, and that instalment carries no
+    /// interest over to later ones.
     fn has_billed_in_current_period(&self, day: Day) -> bool {
         self.current_instalment_index(day).and_then(|index| self.rows.get(index)).is_some_and(|row| {
             let carries =

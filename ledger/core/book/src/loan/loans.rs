@@ -39,7 +39,8 @@ pub(crate) struct ProductVersions {
     pub(crate) exposure: Money,
     /// The number of borrowers with an outstanding balance.
     pub(crate) borrowers: u32,
-    /// The exposure and the borrowers that other shards may have; see [`crate::Book::set_remote_usage`].
+    /// The exposure and the number of borrowers, in that order, that other shards may hold; see
+    /// [`crate::Book::set_remote_usage`].
     pub(crate) elsewhere: [i128; 2],
     /// The subsidy cap in use, by borrower. Borrowers who use none are omitted.
     pub(crate) subsidies: BTreeMap<u128, Money>,
@@ -607,7 +608,7 @@ pub(crate) struct LoanEvaluation {
     pub(crate) position: Position,
     pub(crate) exposure: Money,
     pub(crate) wakes_on: Option<Day>,
-    /// The compact state, if the loan has remained ordinary.
+    /// The compact state, if the loan can still be represented by one.
     pub(crate) compact: Option<CompactLoanState>,
     /// The unbilled interest.
     pub(crate) unbilled: UnbilledAccrual,

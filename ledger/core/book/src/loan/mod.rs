@@ -5,6 +5,17 @@
 //! date. Everything else in the book (postings, classification, day-end) is derived from that state and
 //! tested against it. `compact` computes the same results for ordinary loans from a fixed-size record.
 //! `register` stores loans and operations in pages.
+//!
+//! | Term | Meaning |
+//! |---|---|
+//! | fold | To compute a loan's state by replaying its events in order of effective date. |
+//! | compact, expanded | A loan whose state fits in its fixed-size record; a loan that must be folded. |
+//! | row | An entry of a loan's schedule: an instalment, or another amount due, such as a down payment. |
+//! | level | The amount of an instalment that stays constant when its interest changes: its total or its principal. |
+//! | interest on the balance | Interest on the actual outstanding principal, instead of on the scheduled principal. |
+//! | position | A loan's balances in its product's control accounts. |
+//! | wake date | The next day on which day-end must process a loan. |
+//! | watch period | The observation (probation) period after a restructuring or another concession. |
 
 mod accrual;
 mod advance;

@@ -168,9 +168,10 @@ pub enum LoanAction {
     },
 }
 
-/// A change to exactly one of a schedule's due dates, rate or number of instalments. With a first due date,
-/// the balance is instead restructured into that number of instalments from that date, with a new rate and
-/// period if specified. Alternatively, the arrears are reamortised over the remaining instalments.
+/// A change to a loan's schedule. Normally it specifies exactly one of a due date shift, a rate or a number of
+/// instalments. With `first_due_on`, the balance is instead restructured into `periods` instalments from that
+/// date, with a new rate and period if specified. With `is_reamortisation`, the arrears are spread over the
+/// remaining instalments.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Reschedule {
     /// A due date and its new date.

@@ -1,9 +1,9 @@
 //! A loan's balance at the end of each day, as running sums that are maintained while its instalments are
 //! recalculated.
 //!
-//! [`LoanLifecycle::accruing_balance_on`] and [`LoanLifecycle::constant_balance_intervals`] are the reference definitions, and
-//! each scans every row. Calculating a schedule needs one query per instalment, and a repayment may
-//! recalculate it for each row that it pays. With running sums, a query is only a binary search.
+//! [`LoanLifecycle::accruing_balance_on`] and [`LoanLifecycle::constant_balance_intervals`] are the reference
+//! definitions, and each scans every row. Calculating a schedule needs one query per instalment, and a
+//! repayment may recalculate it for each row that it pays. With running sums, a query is only a binary search.
 
 use super::contract::InterestOn;
 use super::conversion::from_schedule_money;
@@ -142,8 +142,8 @@ impl LoanBalanceByDay {
     }
 }
 
-/// Returns the principal that leaves the planned balance before a row's due date: what was paid, less any amount credited
-/// back. A frozen schedule uses planned balances for past days too, so there only early payments count.
+/// Returns the principal that leaves the planned balance before a row's due date: what was paid, less any amount
+/// credited back. A frozen schedule uses planned balances for past days too, so there only early payments count.
 pub(super) fn principal_paid_in_advance(row: &Row, is_schedule_frozen: bool) -> Money {
     let paid = row.principal_scheduled_paid();
     let paid = if is_schedule_frozen { paid.min(row.paid_early.principal).or_zero() } else { paid };

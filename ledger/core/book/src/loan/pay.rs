@@ -82,8 +82,9 @@ impl LoanLifecycle<'_> {
         remaining
     }
 
-    /// Returns whether the rule of that name applies. It also does to an older event that a newer, backdated one
-    /// precedes, because the older event then allocates other amounts than it did.
+    /// Returns whether the behaviour rule `allocates_whole_advance_payment` applies. It also applies to an
+    /// event of an older version that follows a backdated event of a newer one, because the older event no
+    /// longer allocates its original amounts.
     fn allocates_whole_advance_payment(&self) -> bool {
         self.event_behaviour.max(self.posting_behaviour).allocates_whole_advance_payment()
     }
@@ -325,7 +326,8 @@ impl LoanLifecycle<'_> {
                 let advance = self.withdraw_advance_payments(on);
                 let rest = self.prepay_principal(remaining, on, effect)?;
                 let rest = rest + self.restore_advance_payments(&advance, effect);
-                // The prepayment restarts the period, which lowers a payoff amount that charges all of it.
+                // The prepayment restarts the period, which lowers the payoff amount if that includes the whole
+                // period's interest.
                 let rest = rest + self.settle_if_covered_by_advance(effect);
                 Ok(self.end_fixed_interest_if_repaid(rest, effect))
             }

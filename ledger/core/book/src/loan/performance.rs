@@ -14,8 +14,8 @@ use fen_terms::Day;
 /// The number of due dates that a scan remembers. It is a power of two.
 const DUE_DATES_CACHED: usize = 4_096;
 
-/// The agreement, the disbursement date and the settled instalments of a compact loan, which determine its next due
-/// date.
+/// The agreement number, disbursement date and number of settled instalments of a compact loan, which determine
+/// its next due date.
 type DueDateKey = (u32, Day, u16);
 
 /// Whether a loan is part of the portfolio.

@@ -1,9 +1,8 @@
 //! A loan's position in its product's control accounts as of a date, derived from its state.
 //!
-//! Interest is recognised when its row falls due or when it is paid earlier, and charges when they are
-//! levied. In non-accrual, the unpaid part of both is held in suspense instead of income (`suspense.rs`).
-//! After a charge-off
-//! or write-off nothing further is recognised, and any receipts are recoveries.
+//! Interest is recognised when its row falls due or when it is paid earlier, and charges when they are levied.
+//! In non-accrual, the unpaid part of both is held in suspense instead of income (`suspense.rs`). After a
+//! charge-off or write-off nothing further is recognised, and any receipts are recoveries.
 
 use super::accrual;
 use super::classes::{Class, Watch};

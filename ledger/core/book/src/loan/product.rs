@@ -170,7 +170,7 @@ pub struct Product {
     pub fees: Fees,
     /// How due dates are rolled off non-business days, if at all.
     pub holidays: Option<Arc<Holidays>>,
-    /// The maximum number of draws on a loan. With `None`, only the limit of schedules applies.
+    /// The maximum number of draws on a loan. With `None`, only the general limit `fen_terms::DRAWS_MAX` applies.
     pub draws_max: Option<u16>,
     /// Whether repaid amounts of a credit line can be drawn again.
     pub line: LineKind,

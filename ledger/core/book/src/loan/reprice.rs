@@ -107,10 +107,10 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Recalculates the instalments from index `first`, except those that are final. Each gets interest on the balance owed in its period,
-    /// and principal up to the rest of its level, excluding principal already paid on later instalments. The
-    /// last open instalment takes the remainder. With `as_of`, actual balances are used up to that day and
-    /// overdue amounts count as paid on it; without, planned balances are used throughout.
+    /// Recalculates the instalments from index `first`, except those that are final. Each gets interest on the balance
+    /// owed in its period, and principal up to the rest of its level, excluding principal already paid on later
+    /// instalments. The last open instalment takes the remainder. With `as_of`, actual balances are used up to that day
+    /// and overdue amounts count as paid on it; without, planned balances are used throughout.
     pub(super) fn recalculate_instalments(&mut self, first: usize, as_of: Option<Day>) {
         let indices: Vec<usize> = self.instalment_row_indices().collect();
         let total = self.drawn() - self.non_instalment_principal();
@@ -385,9 +385,11 @@ fn interest_covered_by_payments(row: &Row, interest: Money, behaviour: Behaviour
     }
 }
 
-/// Sets a row's interest and its principal, capped at the loan's remaining principal, and returns the
-/// principal. A level row absorbs carried-over interest only up to its level, unless it `bills_all`. A row with an advance
-/// payment has `covered` interest, and bills only that if its paid principal leaves too little of its level.
+/// Sets a row's interest and its principal, capped at the loan's remaining principal, and returns the principal.
+///
+/// An equal instalment bills carried-over interest only up to its constant total, unless `bills_all` is set.
+/// For a row with an advance payment, `covered` is the interest that the payment covers. The row bills only
+/// that amount if the paid principal leaves too little of the total for the full interest.
 fn reprice_row(
     row: &mut Row,
     (own_interest, interest): (Money, Money),

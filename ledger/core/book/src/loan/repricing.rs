@@ -4,7 +4,7 @@
 //! the date is past, gives each affected loan an ordinary change of rate that is effective on that date.
 //!
 //! No progress is stored. A loan is due for a repricing if its rate differs from the new one, unless staff set
-//! that rate on or after the date. For a floating rate, they thereby set a new margin.
+//! the loan's rate on or after the repricing date. For a floating rate, such a manual change sets a new margin.
 //!
 //! **Invariant.** A loan that is due for a repricing is in the day-end calendar.
 //!
@@ -42,8 +42,8 @@ pub(crate) struct AnnouncedLoanRates<'a> {
 }
 
 impl<'a> AnnouncedLoanRates<'a> {
-    /// Collects the changes from the versions that follow the loan's. A change replaces those that do not
-    /// precede its date.
+    /// Collects the rate changes from the product versions that follow the loan's. A change replaces previously
+    /// announced changes with the same or a later date.
     fn new(product: &'a Product, later: &[Product], terms: &'a Terms) -> Self {
         let announced = |version: &Product| {
             let floating = version.pricing.floating;
@@ -92,7 +92,8 @@ impl<'a> AnnouncedLoanRates<'a> {
         if !self.product.is_outside_band(Rate { basis, percent }, self.terms.day_count) {
             return Some(percent);
         }
-        // The limits are the floor and the cap. They may be stated in the other basis.
+        // The product's rate limits are the floor and the cap. They may be annual while the loan's rate is
+        // daily, or vice versa.
         let year_days = self.terms.day_count.year_days();
         let convert = |limit: Percent| match (self.product.rate_per.unwrap_or(basis), basis) {
             (RateBasis::Daily, RateBasis::Annual) => {
@@ -156,8 +157,8 @@ impl Loans {
         self.announced_rates_for(&loan).next_repricing_date(&loan.events)
     }
 
-    /// Returns the dates and rates to try for a repricing, in order. If the loan cannot take it on `earliest`,
-    /// for example because nothing was owed, it starts with a later draw or on `latest`.
+    /// Returns the dates and rates to try for a repricing, in order. If the repricing cannot be applied on
+    /// `earliest`, for example because nothing was owed, it starts on the date of a later draw or on `latest`.
     pub(crate) fn repricing_attempts(&self, loan: &Loan, earliest: Day, latest: Day) -> Vec<(Day, Percent)> {
         let draws = loan.events.iter().filter(|event| matches!(event.kind, EventKind::Disburse { .. }));
         let mut dates: Vec<Day> = draws.map(Event::takes_effect_on).chain([earliest, latest]).collect();

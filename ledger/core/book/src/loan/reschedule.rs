@@ -103,7 +103,8 @@ impl LoanLifecycle<'_> {
         }
         let moved = self.rolled_due_dates(moved.into_iter(), start);
         if keeps_past && is_past {
-            // A schedule has one bullet, so that of an earlier schedule cannot join the current one.
+            // A schedule has only one bullet instalment, so an earlier schedule's bullet cannot move into the
+            // current one.
             if self.terms.amortisation == Amortisation::Bullet && moved.len() > 1 {
                 return Err(LoanStatus::NoInstalmentDueThatDay);
             }
@@ -125,9 +126,9 @@ impl LoanLifecycle<'_> {
             && on.plus_days(-1).is_some_and(|yesterday| self.rate_on(yesterday) != self.rate_on(on))
     }
 
-    /// Fixes the interest up to today of an instalment whose due date moves from or to today. If principal was
-    /// paid in advance, a due instalment bills those days on the scheduled principal, while a settlement
-    /// charges a future one on the lower actual principal. The move must not switch between the two.
+    /// Freezes the interest up to today of an instalment whose due date moves from or to today. If principal was paid
+    /// in advance, an instalment that is due bills those days on the scheduled principal, while a settlement charges a
+    /// future instalment on the lower actual principal. The move must not switch between these two bases.
     fn freeze_interest_to_date(&mut self, ordinal: usize, on: Day) {
         let Some(index) = self.instalment_row_indices().nth(ordinal) else { return };
         let [scheduled, actual] =
@@ -139,7 +140,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Fixes the interest and subsidy that an early settlement charged for the current period, which would
+    /// Freezes the interest and subsidy that an early settlement charged for the current period, which would
     /// otherwise be prorated again.
     fn keep_settled_interest(&mut self, on: Day) {
         let Some(index) = self.current_instalment_index(on) else { return };
@@ -155,8 +156,8 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// With interest on the balance, fixes the current period's interest of a loan that is fully repaid, which a
-    /// new rate or period would otherwise change.
+    /// With interest on the balance, freezes the current period's interest of a loan that is fully repaid,
+    /// which a new rate or period would otherwise change.
     fn keep_interest_of_repaid_balance(&mut self, on: Day) {
         let is_repaid = self.contract.interest_on == InterestOn::Balance
             && !self.is_settled_early
@@ -176,7 +177,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Fixes the interest of an instalment's days before `until`, the day on which accrual restarts.
+    /// Freezes the interest of an instalment's days before `until`, the day on which accrual restarts.
     pub(super) fn freeze_interest_before(&mut self, index: usize, until: Day, interest: Money) {
         let is_due = self.rows.get(index).is_some_and(|row| row.due_on <= self.penalties_accrued_to);
         self.keep_period_subsidy_fraction(
@@ -241,7 +242,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Scales a row's fixed interest to the new length of its period, so that each day costs what it did.
+    /// Scales a row's fixed interest to the new length of its period, so that the interest per day is unchanged.
     fn prorate_fixed_interest(&mut self, key: u32, days_before: u64) {
         if !self.is_interest_fixed() {
             return;

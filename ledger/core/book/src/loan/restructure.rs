@@ -146,9 +146,8 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    /// Fixes the subsidy of billed rows and removes that of the instalments that are about to be replaced.
-    /// Returns the subsidy on the interest accrued to date, or `None` if the arrears are subsidised like any
-    /// other interest.
+    /// Freezes the subsidy of billed rows and removes that of the instalments that are about to be replaced. Returns
+    /// the subsidy on the interest accrued to date, or `None` if the arrears are subsidised like any other interest.
     fn finalise_subsidies(&mut self, on: Day) -> Option<Money> {
         if self.contract.subsidy.is_none() || !self.event_behaviour.keeps_past_subsidy() {
             return None;
@@ -285,7 +284,7 @@ impl LoanLifecycle<'_> {
         )
     }
 
-    /// Sets the first accrual day of the first new instalment to the event date.
+    /// Sets the first accrual day of the instalment with index `first` to `on`.
     pub(super) fn set_accrual_start(&mut self, first: usize, on: Day) {
         let index = self.instalment_row_indices().nth(first);
         if let Some(row) = index.and_then(|index| self.rows.get_mut(index)) {

@@ -80,9 +80,9 @@ impl LoanLifecycle<'_> {
         rows.filter(|(_, amount)| amount.is_positive()).collect()
     }
 
-    /// Returns interest that was paid twice. Interest on the balance is never paid for future days, but an
-    /// instalment may have paid that of an earlier one, which a further draw then reopened and which billed
-    /// it again.
+    /// Returns the interest that was paid twice, by row key. Interest on the balance is never paid for future
+    /// days. However, a payment on one instalment may have covered an earlier instalment's interest, which the
+    /// earlier one billed again after a further draw reopened it.
     fn interest_paid_twice(&self, on: Day) -> Vec<(u32, Money)> {
         let Some(current) =
             self.current_instalment_index(on).filter(|_| self.outstanding().principal.is_positive())
@@ -167,8 +167,8 @@ impl LoanLifecycle<'_> {
         (Some(index), (self.instalment_interest_to(index, on) - paid).or_zero())
     }
 
-    /// Returns whether no instalment from `index` on can bill interest. A charge-off freezes the schedule, so only a
-    /// payment to an open instalment bills it.
+    /// Returns whether no instalment from `index` on can bill interest. A charge-off freezes the schedule,
+    /// after which interest is billed only by a payment to an unsettled instalment.
     fn has_stopped_billing(&self, index: usize) -> bool {
         self.charged_off.is_some()
             && self.contract.interest_on == InterestOn::Balance
@@ -184,7 +184,7 @@ impl LoanLifecycle<'_> {
         let charges_full_period = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
         let for_period = current.filter(|_| charges_full_period).and_then(|index| {
             let row = self.rows.get(index).filter(|row| on > row.from)?;
-            // With interest on the balance, the instalment that bills deferred interest also holds its payments.
+            // With interest on the balance, payments of deferred interest are recorded on the instalment that bills it.
             let is_paid_later =
                 self.contract.interest_on == InterestOn::Balance && self.row_defers_interest(index);
             let paid = if is_paid_later { self.interest_paid_from(index) } else { row.paid.interest };
@@ -283,8 +283,8 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Settles a loan whose advance payments cover the payoff amount after a change of terms or a prepayment, as they
-    /// would have if they had followed it. Returns the excess.
+    /// Settles a loan whose advance payments cover the payoff amount after a change of terms or a prepayment,
+    /// as if those payments had been made after that change. Returns the excess.
     pub(super) fn settle_if_covered_by_advance(&mut self, effect: &mut Effect) -> Money {
         let is_covered = self.event_behaviour.reallocates_advance_payments()
             && !self.is_settled_early
@@ -292,8 +292,9 @@ impl LoanLifecycle<'_> {
         if is_covered { self.settle_early(Money::ZERO, effect.on, effect) } else { Money::ZERO }
     }
 
-    /// Settles a loan with fixed interest once a payment below the payoff amount has repaid all principal. Later periods
-    /// would otherwise bill interest on nothing. The shortfall stays owed. Returns what is left of `rest`.
+    /// Settles a loan with fixed interest once a payment below the payoff amount has repaid all principal.
+    /// Later periods would otherwise bill interest on a zero balance. The shortfall stays owed. Returns what is
+    /// left of `rest`.
     pub(super) fn end_fixed_interest_if_repaid(&mut self, rest: Money, effect: &mut Effect) -> Money {
         let on = effect.on;
         let bills_later = |row: &Row| {
@@ -350,7 +351,7 @@ impl LoanLifecycle<'_> {
                 if is_fixed {
                     row.interest_planned = Money::ZERO;
                     if self.event_behaviour.keeps_past_days_when_drawing() {
-                        // The amount due already includes carried interest, and that from before a draw.
+                        // The amount due already includes carried-over interest and interest from before a draw.
                         row.interest_settled = (row.due.interest - row.interest_carried).or_zero();
                     }
                 }

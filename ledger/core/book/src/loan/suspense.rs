@@ -22,7 +22,7 @@ fn raise_past_due_mark(marks: &mut BTreeMap<u32, u32>, key: u32, days: u32) {
 }
 
 impl LoanLifecycle<'_> {
-    /// Marks the rows with billed, unpaid amounts with the loan's days past due.
+    /// Records the loan's current days past due as the mark of each row that has billed, unpaid amounts.
     pub(super) fn mark_unpaid_rows(&mut self, on: Day) {
         if !self.event_behaviour.suspends_income_until_paid() || self.sold.is_some() {
             return;
@@ -38,7 +38,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns the highest mark of the unsettled rows. Arrears that are moved to a new row inherit it.
+    /// Returns the highest past-due mark of the unsettled rows. Arrears that are moved to a new row inherit it.
     pub(super) fn highest_past_due_mark(&self) -> u32 {
         let marks = self.rows.iter().map(|row| {
             let unpaid = row.outstanding();
@@ -61,8 +61,9 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns whether a payment has lowered the days past due since a row's interest was marked. That interest
-    /// may be held although the loan accrues again, so it must not return to the accrual.
+    /// Returns whether a payment has lowered the days past due below a row's past-due mark. The row's interest
+    /// may still be held in suspense although the loan accrues again, so it must not become unbilled accrued
+    /// interest again.
     pub(super) fn is_marked_above_arrears(&self, row: &Row, on: Day) -> bool {
         self.interest_marks.get(&row.key).is_some_and(|days| *days > self.days_past_due_for_non_accrual(on))
     }

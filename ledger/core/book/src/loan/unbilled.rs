@@ -2,10 +2,10 @@
 //!
 //! A loan's accrual is an [`UnbilledAccrual`]: a balance that accrues a fixed amount per tick from a given day (the
 //! principal of the current period or, if interest is fixed at origination, that interest), less any interest
-//! recognised in advance. Loans with the same rate and clock form one line of [`ProductUnbilledInterest`], which stores the
-//! sum of their balances and the sum of each balance times its starting tick. The interest of all these loans
-//! on any day is thus one exact multiplication, rounded once per product, half to even. The cost of a day is
-//! proportional to the number of rates, not of loans.
+//! recognised in advance. A tick is the unit in which a `fen_terms::Clock` counts days. Loans with the same rate and
+//! clock form one entry (a line) of [`ProductUnbilledInterest`], which stores the sum of their balances and the sum of
+//! each balance times its starting tick. The interest of all these loans on any day is thus one exact multiplication,
+//! rounded once per product, half to even. The cost of a day is proportional to the number of rates, not of loans.
 //!
 //! Loans enter, change and leave their line with the events and scheduled wake-ups that change their
 //! positions. Day-end posts the difference from the previous day as accrued interest against interest income.
@@ -83,9 +83,9 @@ impl UnbilledAccrual {
         self.balance.iter().chain(&self.additional)
     }
 
-    /// Returns the accrual without the balances that start after a day, if they would count as negative interest on it.
-    /// They result from an event whose own day bears interest. If they reduce the principal, they stay, and stand for
-    /// that day's interest on the repaid amount.
+    /// Returns the accrual without the balances that start after `day`, if their sum is positive, because they would
+    /// count as negative interest on `day`. Such balances result from an event whose own day bears interest. If they
+    /// reduce the principal, they are kept, and represent that day's interest on the repaid amount.
     pub(crate) fn without_later_balances(&self, day: Day, behaviour: Behaviour) -> Cow<'_, Self> {
         let starts_later: Money =
             self.accruing_balances().filter(|balance| balance.from > day).map(|balance| balance.sum).sum();
@@ -233,7 +233,7 @@ impl ProductUnbilledInterest {
         if exact < BigRational::zero() { -rounded } else { rounded }
     }
 
-    /// Returns the same amount without rounding.
+    /// Returns the unbilled interest accrued by the start of a day, less interest recognised in advance, unrounded.
     pub(crate) fn exact_accrued_as_of(&self, day: Day) -> BigRational {
         let mut exact = -super::rational::money_to_rational(self.recognised_early);
         for (rate, line) in &self.lines {
@@ -264,7 +264,7 @@ impl LoanLifecycle<'_> {
         } else {
             self.gross_unbilled_accrual(as_of, is_shared)
         };
-        // A payment that ended fixed interest can have left part of the current period's unpaid.
+        // A payment that ended fixed interest can have left part of the current period's interest unpaid.
         let is_underpaid = self.settlements.last().is_some_and(|last| last.interest_unpaid.is_positive());
         if self.is_settled_early && is_underpaid && !classify(self, product, as_of).is_non_accrual {
             let future = self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > as_of);
@@ -314,8 +314,9 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns the balances that accrue in the current periods, for all parties combined. If the accrual `is_shared`
-    /// with funders, each balance is rounded to the bank's share, so the fixed interest of ended periods is one amount.
+    /// Returns the balances that accrue in the current periods, for the bank and its funders combined. If
+    /// `is_shared` is set, the caller rounds each balance to the bank's share, so the fixed interest of ended
+    /// periods is returned as one amount instead of as balances.
     fn gross_unbilled_accrual(&self, as_of: Day, is_shared: bool) -> UnbilledAccrual {
         let mut unbilled = UnbilledAccrual::default();
         let instalments = || self.rows.iter().filter(|row| row.kind == RowKind::Instalment);

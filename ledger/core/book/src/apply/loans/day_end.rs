@@ -49,7 +49,7 @@ impl Book {
         let Some(target) = Day::from_number(through.get()).and_then(|day| day.plus_days(1)) else {
             return reply(self, LoanStatus::DateOutOfRange, true, 0);
         };
-        // A month-end has a budget of its own, so that `loans_max` does not affect where it pauses.
+        // Recording a month-end has a separate budget, so that `loans_max` does not affect where the recording pauses.
         let (was_recording, mut month_end_budget) =
             (self.collections.pending_month_end_as_of().is_some(), CHUNK_LOANS);
         if !self.resume_month_end(&mut month_end_budget) {
@@ -128,8 +128,8 @@ impl Book {
         reply(self, LoanStatus::Created, true, loans)
     }
 
-    /// Skips idle days up to the day before `day`. That day's postings are booked on the previous date, as if
-    /// each day were closed separately.
+    /// Skips idle days by advancing the business date to the day before `day`. The postings that start `day`
+    /// are then booked on that earlier date, as if each day were closed separately.
     fn skip_to_day_before(&mut self, day: Day, timestamp: Timestamp) {
         let is_skipped =
             |previous_day: &Day| self.loans.business_date.is_some_and(|today| today < *previous_day);
@@ -236,7 +236,8 @@ impl Book {
         slots.len()
     }
 
-    /// Reprices, collects, writes off and rolls one loan, and adds the roll's effect to its product's changes.
+    /// Runs one loan's day-end steps: repricing, collection, write-off, and rolling forward to `day`. Adds the
+    /// change in position from the last step to its product's entry in `changes`.
     fn close_day_of_loan(
         &mut self,
         (slot, precalculated): (LoanSlot, Option<&PrecalculatedLoan>),
@@ -324,7 +325,7 @@ impl Book {
         if !amount.is_positive() || (in_full && amount < due) {
             return;
         }
-        // The event's id is derived from its first timestamp. Its transfers use the last ones.
+        // The event's id is derived from the first of its reserved timestamps. Its transfers use the last ones.
         let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
         let mut operation = LoanOrder {

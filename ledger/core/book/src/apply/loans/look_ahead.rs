@@ -48,8 +48,8 @@ impl Book {
         self.prefetch_loans(&existing.into_iter().flatten());
     }
 
-    /// Prefetches for the loans of a day-end batch that follow the one at `index`, which is processed next. The requests
-    /// are spread over the loans, because the CPU stalls if many of them miss its address translation cache at once.
+    /// Prefetches for the loans of a day-end batch that follow the one at `index`, which is processed next. The
+    /// requests are spread over the loans, because the CPU stalls if many of them miss the TLB at once.
     pub(super) fn prefetch_for_day_end(
         &self,
         slots: &[LoanSlot],
@@ -72,8 +72,9 @@ impl Book {
         }
     }
 
-    /// Prefetches the index entries for the ids of the collection after the one that ends at `last`, assuming that no
-    /// other event intervenes: that of the event and its first transfer, and those of its last two transfers.
+    /// Prefetches the index entries for the ids that the next collection will use: the id shared by the event
+    /// and its first transfer, and the ids of its last two transfers. Assumes that the current collection ends
+    /// at timestamp `last` and that no other event intervenes.
     pub(super) fn prefetch_later_collection(&self, last: Timestamp) {
         let id = |offset| bank_generated_transfer_id(Timestamp::new(last.get().saturating_add(offset)));
         self.loans.register.events.prefetch_index_entry(id(1).get());

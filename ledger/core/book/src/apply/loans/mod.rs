@@ -133,7 +133,8 @@ impl Book {
         self.apply_precalculated_operation(operation, initiator, (timestamp, prefetch), None)
     }
 
-    /// Applies an operation. If it is the precalculated repayment, only the arithmetic is skipped, and no check.
+    /// Applies an operation. If it matches the `precalculated` repayment, that result is reused, but every
+    /// check still runs.
     fn apply_precalculated_operation(
         &mut self,
         operation: &mut LoanOrder,
@@ -207,8 +208,8 @@ impl Book {
         *amount = if is_partial { available } else { due }.to_amount();
     }
 
-    /// Posts an event and counts it as spending, unless it is a payment that the payer is not allowed to
-    /// make.
+    /// Posts an event, and counts the voluntary part of a repayment as the payer's spending. Rejects the event
+    /// if the payer is not allowed to make that payment.
     fn pay_and_post(
         &mut self,
         operation: &LoanOrder,
@@ -268,8 +269,8 @@ impl Book {
         Ok(())
     }
 
-    /// Burns the id of an event that was rejected because of current balances, unless the rejection of its
-    /// first transfer already did so.
+    /// Marks an event's id as permanently rejected if the rejection depends on current account state, such as a
+    /// balance. Does nothing if the rejection of the event's first transfer has already marked the id.
     fn burn_event_id(&mut self, id: u128, status: LoanStatus) {
         use LoanStatus::{AccountAlreadyClosed, ExceedsCredits, ExceedsDebits};
         let id = TransferId::new(id);

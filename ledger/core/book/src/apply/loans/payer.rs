@@ -31,7 +31,7 @@ pub(super) struct VoluntaryPayment {
 }
 
 impl Book {
-    /// Returns the voluntary part of a loan operation, if the payer is subject to any agreement.
+    /// Returns the voluntary part of a client's repayment, if the paying account or its customer is restricted.
     pub(super) fn voluntary_payment(
         &self,
         operation: &LoanOrder,

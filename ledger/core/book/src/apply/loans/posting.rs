@@ -55,7 +55,7 @@ pub(super) struct LoanChangeToPost<'a> {
     pub(super) tags: &'a SharedTransferFields,
 }
 
-/// The position of the transfers' consecutive timestamps.
+/// Where the consecutive timestamps of a posting's transfers lie, relative to a given timestamp.
 #[derive(Clone, Copy)]
 pub(super) enum TimestampPlacement {
     /// The last transfer has this timestamp.

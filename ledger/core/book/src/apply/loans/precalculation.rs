@@ -1,4 +1,4 @@
-//! Calculates the schedule arithmetic of day-end ahead, on a second thread.
+//! Precalculates the schedule arithmetic of day-end on a second thread.
 //!
 //! About half of a compact loan's day-end is a pure function of its record: the amount due, the effect of collecting
 //! it, and the roll to the next day. The second thread calculates these from copies, assuming that the borrower has
@@ -134,7 +134,8 @@ impl PrecalculationInputs {
             };
             let worker = thread::Builder::new().name("fen-day-end".to_owned()).spawn_scoped(scope, calculate);
             let output = post(PrecalculatedBatches(Some(batches)));
-            // If a loan made the thread panic, the book repeats the calculation and attributes the failure to that loan.
+            // If a loan made the thread panic, the book repeats the calculation and attributes the failure to
+            // that loan.
             drop(worker.map(thread::ScopedJoinHandle::join));
             output
         })

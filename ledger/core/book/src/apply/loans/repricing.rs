@@ -1,4 +1,4 @@
-//! The day-end step that gives a loan the rate that its product has announced.
+//! The day-end step that changes a loan's rate to the one that its product has announced.
 
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::book::Book;
@@ -13,8 +13,9 @@ use fen_terms::Day;
 impl Book {
     /// Applies a loan's next repricing if it is effective before `day`.
     ///
-    /// One unit of the chunk budget has timestamps for one repricing. If a further one is due, the loan returns to
-    /// the calendar for `day` and the result is `true`: the caller must leave its other steps to that later turn.
+    /// One unit of the chunk budget has timestamps for only one repricing. If another is due, this puts the
+    /// loan back into the calendar for `day` and returns `true`. The caller must then postpone the loan's other
+    /// day-end steps until the loan is taken from the calendar again.
     pub(super) fn reprice_or_requeue(
         &mut self,
         slot: LoanSlot,

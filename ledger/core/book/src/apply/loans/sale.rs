@@ -12,11 +12,12 @@ use crate::prefetch::Prefetch;
 use crate::quantity::{Code, Timestamp};
 
 impl Book {
-    /// Returns the transfer between the buyers' account and the account for gains and losses, if the plan changes
-    /// the result of a sale. Opens the latter if necessary, at the first of the event's timestamps.
+    /// Returns the transfer between the control account for loan buyers and the account for gains and losses,
+    /// if the plan changes the gain on a sale. Opens the account for gains and losses if necessary, at the
+    /// first of the event's timestamps.
     ///
     /// # Errors
-    /// Returns a status if a client has opened another account with that id.
+    /// Returns a status if a client has opened a different account with the id of the account for gains and losses.
     pub(super) fn sale_result_leg(
         &mut self,
         plan: &LoanPlan,

@@ -43,9 +43,9 @@ pub(crate) struct CompactTerms {
 }
 
 impl CompactTerms {
-    /// Returns the compact parameters of a contract, or `None` if any feature requires the fold.
+    /// Returns the compact parameters of a contract, or `None` if it uses a feature that requires replaying the events.
     pub(crate) fn from_contract(contract: &Contract, product: &Product) -> Option<Self> {
-        // The ignored fields affect only whether a loan is granted, or events that are folded anyway.
+        // The ignored fields affect only whether a loan is granted, or events that always cause a full replay.
         let Product {
             id: _,
             ledger: _,
@@ -75,7 +75,7 @@ impl CompactTerms {
             subsidy: _,
             compensation: _,
             watch: _,
-            // A repricing is an event, and a loan with fees is folded.
+            // A repricing is an event, and a loan with fees is never compact.
             pricing: _,
         } = product;
         let Contract {
@@ -85,7 +85,7 @@ impl CompactTerms {
             prepayment: _,
             interest_on,
             settlement_day: _,
-            // Terms with a down payment already fail the plain schedule check.
+            // `fen_terms::Plain` already rejects terms with a down payment.
             down_payment_from: _,
             penalty_multiple: _,
             fees,
@@ -114,7 +114,7 @@ impl CompactTerms {
         })
     }
 
-    /// Returns whether the plain schedule can calculate a loan's instalments.
+    /// Returns whether `fen_terms::Plain` can calculate a loan's instalments.
     pub(crate) fn can_calculate_schedule(&self, principal: Money, disbursed_on: fen_terms::Day) -> bool {
         let is_bounded = principal.is_positive() && principal.get() <= COMPACT_PRINCIPAL_MAX;
         is_bounded
@@ -122,7 +122,7 @@ impl CompactTerms {
                 || self.calculate_instalments(principal, disbursed_on).is_some())
     }
 
-    /// Returns a loan's instalments, or `None` if the plain schedule cannot calculate them.
+    /// Returns a loan's instalments, or `None` if `fen_terms::Plain` cannot calculate them.
     pub(crate) fn calculate_instalments(
         &self,
         principal: Money,

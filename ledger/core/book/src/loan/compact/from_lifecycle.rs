@@ -176,7 +176,8 @@ fn is_as_planned(row: &Row, plan: &Instalment) -> bool {
         && interest_settled.is_zero()
 }
 
-/// Returns the principal-days behind a row's penalty interest, or `None` if they are not an integer.
+/// Returns the overdue principal multiplied by days from which a row's penalty interest results, or `None` if
+/// that is not an integer.
 fn overdue_principal_days(contract: &Contract, row: &Row, compact_terms: &CompactTerms) -> Option<u128> {
     if row.late_exact.is_zero() {
         // Fast path for nearly every row, without rational arithmetic: zero stays zero under any rounding.

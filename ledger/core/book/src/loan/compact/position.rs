@@ -1,5 +1,5 @@
-//! The control account balances of a compact loan. Day-end passes two of these per loan between threads, so they omit
-//! the roles that such a loan never uses.
+//! The control account balances of a compact loan. Day-end passes two positions per loan between threads, so
+//! this type omits the control accounts that a compact loan never uses.
 
 use crate::loan::control::{Position, Role};
 use crate::loan::money::Money;
@@ -13,7 +13,7 @@ pub(crate) struct CompactPosition {
     pub(super) penalty_receivable: Money,
     pub(super) penalty_income: Money,
     pub(super) suspense: Money,
-    /// The expense, which equals the allowance.
+    /// The provision expense, which equals the loss allowance.
     pub(super) provision: Money,
 }
 

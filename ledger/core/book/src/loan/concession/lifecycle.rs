@@ -60,8 +60,8 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    /// Returns the days past due that decide on non-accrual. Arrears that were waived count until the next
-    /// repayment.
+    /// Returns the days past due that determine whether the loan is in non-accrual. Arrears that were waived
+    /// count until the next repayment.
     pub(crate) fn days_past_due_for_non_accrual(&self, as_of: Day) -> u32 {
         let (days, waived) = (self.days_past_due(as_of), self.concessions.waived_days_past_due);
         if waived > days && self.outstanding().total().is_positive() { waived } else { days }
@@ -111,7 +111,7 @@ impl LoanLifecycle<'_> {
             return Err(LoanStatus::ExceedsOwed);
         }
         let before = self.rows.clone();
-        // The loan is settled as if the payoff amount had arrived. The part that did not is then waived.
+        // Settle the loan as if the full payoff amount had been paid, then waive the part that was not paid.
         let unused = self.settle_early(payoff, on, effect);
         self.recalculate_interest_on_balance(on);
         self.assign_subsidy_to_rows();

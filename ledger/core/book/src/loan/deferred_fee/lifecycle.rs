@@ -43,7 +43,7 @@ impl LoanLifecycle<'_> {
         }
         let scheduled: Money =
             self.fee_schedules.iter().map(|fee| fee.unearned_fee_on(first_of_month(day))).sum();
-        // The marks outlast a restructuring, which therefore releases nothing.
+        // A restructuring does not reset `interest_marks`, so it releases no fee that non-accrual has deferred.
         let days_max = self.interest_marks.values().copied().fold(self.days_past_due(day), u32::max);
         if loss.is_none() && !product.classes.is_non_accrual(days_max) {
             return scheduled;

@@ -1,9 +1,9 @@
 //! An append-only store of immutable, variable-length blobs, held in pages that a checkpoint copies
 //! individually.
 //!
-//! Variable-size data (the less common loan commands, loan-specific terms) is written here once and
-//! referenced by the number of its first line. An entry is its length followed by its bytes, zero-padded to a
-//! whole number of lines.
+//! Variable-size data (the less common loan commands, loan-specific terms) is written here once and referenced
+//! by the number of its first line, the store's 32-byte allocation unit. An entry is its length followed by its
+//! bytes, zero-padded to a whole number of lines.
 
 use crate::pages::{TieredTable, per_page};
 use std::ops::Range;

@@ -24,7 +24,7 @@ pub(crate) struct BorrowerKey {
 }
 
 impl BorrowerKey {
-    /// The hash omits the product, which a restart learns only after it has read the loans.
+    /// The hash omits the product, because a restore knows a loan's product only after it has read all loans.
     fn hash(self) -> u32 {
         hash_of(self.customer)
     }

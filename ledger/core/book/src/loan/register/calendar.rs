@@ -1,9 +1,9 @@
 //! A schedule of the loans whose state changes automatically on each day. It costs four bytes per loan and
 //! avoids a scan.
 //!
-//! A loan's record holds the single day on which it next wakes. For each day, the calendar lists every loan
-//! that was ever scheduled for it, and entries whose loan has since been rescheduled are skipped. A day's
-//! loans are processed in slot order, so neither a restart nor the chunk size changes the order.
+//! A loan's record holds a single wake date: the next day on which day-end must process it. For each day, the calendar
+//! lists every loan that was ever scheduled for it, and entries whose loan now has another wake date are skipped. A
+//! day's loans are processed in slot order, so neither a restart nor the chunk size changes the order.
 
 use super::LoanSlot;
 use fen_terms::Day;

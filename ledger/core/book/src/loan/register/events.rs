@@ -1,7 +1,8 @@
 //! Accepted loan commands, indexed by id. Each takes 48 bytes, and those that do not fit use a blob store.
 //!
-//! The ids of old commands are in the table's stored indexes, one for the ids of clients and one for those of the
-//! bank. The index in memory has the rest. It holds slots modulo 2^32 - 1, which is more than its capacity.
+//! The ids of old commands are in the table's stored indexes, one for client-chosen ids and one for
+//! bank-generated ids. The in-memory index has the rest. It stores slots modulo 2^32 - 1, which exceeds the
+//! number of entries that it can hold.
 
 use super::super::allocation::InAdvance;
 use super::super::event::EventId;
@@ -45,7 +46,7 @@ pub(super) fn to_event_slot(index: usize) -> EventSlot {
     u64::try_from(index).unwrap_or(u64::MAX)
 }
 
-/// The number of different values in the index in memory.
+/// The modulus by which the in-memory index reduces slots to 32 bits.
 const INDEX_VALUE_COUNT: u64 = 0xffff_ffff;
 
 /// Returns the value that represents a slot in the index in memory.
@@ -110,7 +111,7 @@ impl LoanEventStore {
             return None;
         }
         let (hash, first) = (hash_of(id), to_event_slot(self.table.indexed));
-        // The packed index keeps the values of ids that have been stored since.
+        // The packed index still has entries for ids that have since moved to the stored indexes.
         let is_match = |value| {
             let slot = to_usize(index_value_to_slot(first, value));
             slot < self.table.len() && self.table.read(slot).id == id

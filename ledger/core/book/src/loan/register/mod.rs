@@ -134,7 +134,7 @@ impl LoanRegister {
         found.or_else(|| self.stored_slots_of(id).find(|slot| is_match_at(*slot)))
     }
 
-    /// Returns the index of the ids that are neither packed nor retired.
+    /// Returns the in-memory index of loan ids, which omits packed and retired loans.
     pub(crate) fn id_index(&self) -> &SlotIndex {
         &self.index
     }

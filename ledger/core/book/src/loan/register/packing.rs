@@ -1,4 +1,5 @@
-//! Packs the loans that have moved to another shard, with their facts, events and index entries.
+//! Compresses (packs) the loans that have moved to another shard, with their origination data, events and index
+//! entries.
 
 use super::{LoanRegister, LoanSlot, to_usize};
 

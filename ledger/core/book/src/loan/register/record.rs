@@ -41,7 +41,7 @@ pub(crate) struct LoanRecord {
     pub(crate) id: u128,
     /// In the compact state, the amount disbursed. For an expanded loan, the subsidy that it may claim.
     principal: u64,
-    /// The outstanding principal that counts towards limits. In the compact state, everything that is owed.
+    /// The outstanding principal that counts towards limits. In the compact state, this is all outstanding principal.
     owed: u64,
     /// This field and the next three apply in the compact state. See [`CompactLoanState`].
     interest_paid: u64,

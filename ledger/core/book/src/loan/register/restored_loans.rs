@@ -24,7 +24,7 @@ pub(super) struct RestoredLoans {
     /// The loans with outstanding principal, by customer.
     pub(super) borrowers: RestoreIndexBuilder,
     expanded: Vec<LoanSlot>,
-    /// By agreement number.
+    /// A summary of each agreement's loans, indexed by agreement number.
     agreements: Vec<AgreementLoanSummary>,
     has_invalid_agreement: bool,
     has_invalid_account: bool,

@@ -1,4 +1,4 @@
-//! Decides which loans leave memory, and reads them back. See [`retirement`](crate::retirement).
+//! Decides which loans are evicted from memory (retired), and reads them back. See [`retirement`](crate::retirement).
 //!
 //! **Invariants.** A retired loan is on no list that a restart derives from the loans: it has no wake date, owes
 //! no principal, is not unsettled and holds no subsidy. Its id and account are in the stored indexes. An event
@@ -17,7 +17,7 @@ use crate::slots::hash_of;
 use crate::tables::Table;
 use fen_terms::Day;
 
-/// The stored indexes of the loan table. An account's key is its slot.
+/// The positions of the loan table's two stored indexes. The index by account uses the account's slot as its key.
 const INDEX_BY_ID: usize = 0;
 const INDEX_BY_ACCOUNT: usize = 1;
 
@@ -49,7 +49,7 @@ impl LoanRegister {
         to_loan_slots(self.records.ids[INDEX_BY_ID].find_slots(id))
     }
 
-    /// Returns the served loans of an account, in order of creation.
+    /// Returns an account's loans that have not moved to another shard, in order of creation.
     pub(crate) fn slots_of_account(&self, account: AccountSlot) -> impl Iterator<Item = LoanSlot> {
         let stored = to_loan_slots(self.records.ids[INDEX_BY_ACCOUNT].find_slots(u128::from(account.get())));
         let recent = (self.records.indexed..self.len()).map(to_slot);
@@ -59,7 +59,8 @@ impl LoanRegister {
         })
     }
 
-    /// Returns the served loans that are not retired. These include every loan with an outstanding amount.
+    /// Returns the loans that are neither retired nor moved to another shard. These include every loan of this
+    /// shard with an outstanding amount.
     pub(crate) fn active_slots(&self) -> impl Iterator<Item = LoanSlot> {
         self.records
             .resident_records()
@@ -92,7 +93,7 @@ impl LoanRegister {
         true
     }
 
-    /// Evicts the facts of retired loans in the next resident page. Returns the page after it.
+    /// Evicts the origination records of retired loans in the next resident page. Returns the page after it.
     pub(crate) fn retire_origination_records(&mut self, from: usize) -> Option<usize> {
         let page = self.facts.next_resident_page(from, self.records.indexed)?;
         let slots = self.facts.select_cold_slots(page, &|slot, _| !self.records.is_resident(slot));
@@ -117,7 +118,7 @@ impl LoanRegister {
 }
 
 impl Loans {
-    /// Returns the number of loans that are not in memory. Replicas may differ in it.
+    /// Returns the number of loans that are not in memory. The number may differ between replicas.
     pub fn retired_count(&self) -> usize {
         self.register.records.evicted_count()
     }
@@ -140,7 +141,8 @@ impl Loans {
             })
     }
 
-    /// Retires the inactive loans in the next resident page that have not changed since `recorded_through`. Returns the page after it.
+    /// Retires the inactive loans in the next resident page that have not changed since `recorded_through`.
+    /// Returns the page after it.
     pub(crate) fn retire_page(
         &mut self,
         from: usize,

@@ -81,7 +81,7 @@ impl LoanTables {
         ]
     }
 
-    /// Sizes the id indexes for the loans and events that are not in the stored indexes alone.
+    /// Sizes the in-memory id indexes, excluding the loans and events whose ids are only in the stored indexes.
     pub(crate) fn presize_id_indexes(&mut self) {
         let count = |len: usize| u64::try_from(len).unwrap_or(u64::MAX);
         let loans = self.counts.loans.saturating_sub(count(self.records.count_left_on_disk_by_restore()));
@@ -91,7 +91,7 @@ impl LoanTables {
             RestoreIndexBuilder::for_id_count(self.counts.events.saturating_sub(count(self.events.indexed)));
     }
 
-    /// Starts from stored indexes.
+    /// Initialises the loan id, event id and borrower indexes from their stored copies, where available.
     pub(crate) fn use_stored_indexes(&mut self, source: &Arc<dyn StoredIndexSource>) {
         self.ids.use_stored_index(source, IdIndexKind::Loans);
         self.event_ids.use_stored_index(source, IdIndexKind::LoanEvents);

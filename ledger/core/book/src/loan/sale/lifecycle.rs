@@ -31,12 +31,12 @@ impl LoanLifecycle<'_> {
         self.sale_price.map_or(Money::ZERO, |sale| sale.gain)
     }
 
-    /// Makes the buyer of a loan owe its price.
+    /// Adds the gain on the sale to the buyer's balance, so that the buyer owes the sale price.
     pub(in crate::loan) fn post_sale_result(&self, position: &mut Position) {
         let Some(sale) = self.sale_price else { return };
         position[Role::Sold] += sale.gain;
         if self.charged_off.is_some() {
-            // Later receipts belong to the buyer, and are no recoveries of the bank.
+            // Receipts after the sale belong to the buyer, so they are not the bank's recoveries.
             let collected = self.net_payments() - sale.paid;
             position[Role::Recovery] += collected;
             position[Role::Sold] -= collected;

@@ -1,8 +1,9 @@
 //! Calculates which fraction of an instalment's interest is subsidised if its days bear different rates.
 //!
-//! An instalment's interest has up to three parts: what earlier periods deferred to it, what an event set aside in
-//! `interest_settled`, and what accrues from its first accrual day. A row does not store the days of the second part, so
-//! **an event that sets interest aside records its fraction first**.
+//! An instalment's interest has up to three parts: interest that earlier periods deferred to it, interest that
+//! an event froze in `interest_settled` (set-aside interest), and interest that accrues from its first accrual
+//! day. A row does not store the days of the second part, so **an event that sets interest aside records its
+//! subsidised fraction first**.
 
 use super::{ChargedDays, Subsidy};
 use crate::loan::accrual::interest_factor;
@@ -132,7 +133,7 @@ impl LoanLifecycle<'_> {
         recorded.unwrap_or_else(|| self.latest_subsidy_fraction())
     }
 
-    /// Records the fraction of the interest that was set aside at a single rate, before that rate changes.
+    /// Records the subsidised fraction of interest that was set aside at a single rate, before that rate changes.
     pub(super) fn keep_fractions_at_latest_rate(&mut self, on: Day) {
         let settled = self.current_instalment_index(on).filter(|_| self.is_settled_early);
         let latest = self.latest_subsidy_fraction();
@@ -143,22 +144,24 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Records the fraction of a period's interest for these days, which is about to be set aside.
+    /// Records the subsidised fraction of a period's interest for these days, before that interest is set aside.
     pub(in crate::loan) fn keep_period_subsidy_fraction(&mut self, index: usize, days: ChargedDays) {
-        // The settlement has recorded the fraction of what it charged.
+        // After an early settlement, the subsidised fraction of the interest that it charged is already recorded.
         if self.subsidises_by_day && !self.is_settled_early {
             self.keep_subsidy_fraction(index, self.period_subsidy_fraction(index, days));
         }
     }
 
-    /// Records the fraction of a row's set-aside interest together with the deferred interest that is about to join it.
+    /// Records the combined subsidised fraction of a row's set-aside interest and the deferred interest that is
+    /// about to be added to it.
     pub(in crate::loan) fn keep_deferred_subsidy_fraction(&mut self, index: usize) {
         if let Some(row) = self.rows.get(index).filter(|_| self.subsidises_by_day && !self.is_settled_early) {
             self.keep_subsidy_fraction(index, self.subsidy_fraction(index, ChargedDays::Before(row.from)));
         }
     }
 
-    /// Records the fraction of a row's set-aside interest together with interest at the latest rate that is about to join it.
+    /// Records the combined subsidised fraction of a row's set-aside interest and `interest`, which accrued at
+    /// the latest rate and is about to be added to it.
     pub(in crate::loan) fn keep_subsidy_fraction_of_added(&mut self, index: usize, interest: Money) {
         let Some(row) = self.rows.get(index).filter(|_| self.subsidises_by_day) else { return };
         let mut sum = SubsidisedInterest::default();

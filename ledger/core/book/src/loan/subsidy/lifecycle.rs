@@ -47,13 +47,13 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns whether a row uses the cap before instalments that are due earlier. Arrears do, because their days
-    /// came first.
+    /// Returns whether a row uses the subsidy cap before instalments that are due earlier. An arrears row does,
+    /// because its interest accrued first.
     fn uses_subsidy_cap_first(&self, row: &Row) -> bool {
         row.kind == RowKind::Arrears && self.fixed_subsidies.contains_key(&row.key)
     }
 
-    /// Fixes the subsidy of everything billed by a day, before the rate or the schedule changes.
+    /// Freezes the subsidy of everything billed by a day, before the rate or the schedule changes.
     pub(in crate::loan) fn fix_billed_subsidies(&mut self, on: Day) {
         if self.contract.subsidy.is_none() || !self.event_behaviour.keeps_past_subsidy() {
             return;
@@ -64,7 +64,7 @@ impl LoanLifecycle<'_> {
         self.fixed_subsidies.extend(billed.map(|row| (row.key, row.subsidised)));
     }
 
-    /// Fixes the subsidy of a period in which the rate changed, before an early settlement stops its interest.
+    /// Freezes the subsidy of a period in which the rate changed, before an early settlement stops its interest.
     pub(in crate::loan) fn fix_settled_subsidy(&mut self, on: Day) {
         let Some(index) = self.current_instalment_index(on) else { return };
         if let Some(row) = self.rows.get(index).filter(|_| self.has_earlier_rate(index)) {
@@ -109,7 +109,7 @@ impl LoanLifecycle<'_> {
         })
     }
 
-    /// Returns the subsidy that belongs to the interest which the borrower has paid on a row, net of that subsidy.
+    /// Returns the subsidy that corresponds to the interest paid on a row. The borrower pays interest net of subsidy.
     pub(in crate::loan) fn subsidy_of_paid_interest(&self, index: usize, on: Day) -> Money {
         let paid = self.rows.get(index).map_or(Money::ZERO, |row| row.paid.interest);
         if !paid.is_positive() || !self.event_behaviour.subsidises_partly_prepaid_interest() {

@@ -161,7 +161,7 @@ impl LoanPlanner<'_> {
     }
 }
 
-/// Returns the last due date, before holidays, if an event defers a due date or starts a new schedule.
+/// Returns the last due date, before holiday adjustment, if an event defers a due date or starts a new schedule.
 #[allow(clippy::wildcard_enum_match_arm, reason = "the other events specify no due date")]
 fn maturity_after_event(loan: &Loan, kind: &EventKind, on: Day) -> Option<Day> {
     let state = || loan.replay_events(&events_through(loan, on), on).ok();
@@ -182,7 +182,7 @@ fn maturity_after_event(loan: &Loan, kind: &EventKind, on: Day) -> Option<Day> {
 }
 
 /// Returns the date before which a loan that is rescheduled on a day must end: the product's longest term from
-/// that day, plus one period for a broken first period.
+/// that day, plus one period to allow for an irregular first period.
 fn maturity_limit(product: &Product, loan: &Loan, on: Day) -> Option<Day> {
     let agreed = match loan.contract.terms.timing {
         Timing::Regular { period, .. } => Some(period),

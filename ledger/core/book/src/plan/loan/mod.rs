@@ -256,7 +256,7 @@ impl LoanPlanner<'_> {
         if matches!(reversed.act, LoanAction::OpenLine(_)) && !loan.events.is_empty() {
             return Err(Status::LineDrawn);
         }
-        // The day-end would repeat a repricing. Staff set another rate instead.
+        // A repricing cannot be reversed, because day-end would apply it again. Staff set another rate instead.
         let is_repricing = matches!(reversed.act, LoanAction::Reschedule(_)) && is_bank_id(event_id);
         if is_repricing || matches!(reversed.act, LoanAction::Reverse { .. }) {
             return Err(Status::EventNotReversible);

@@ -30,7 +30,7 @@ impl LoanPlanner<'_> {
     ) -> Result<(), Status> {
         let is_balanced = plan.is_balanced();
         let is_reversal = matches!(operation.act, LoanAction::Reverse { .. });
-        // Any other change would alter the amount that an approved settlement forgave.
+        // After a negotiated settlement, any operation except its reversal would alter the approved amount forgiven.
         let is_earlier_settlement =
             |event: &Event| matches!(event.kind, EventKind::Settle { .. }) && event.id != operation.id;
         if let RegisterUpdate::Expanded { loan, .. } = &plan.entry
