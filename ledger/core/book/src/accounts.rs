@@ -56,8 +56,8 @@ pub struct Accounts {
     index: SlotIndex,
     packed_index: PackedIndex,
     limit_positions: LimitPositions,
-    /// The slots that this shard serves, if it has been split. Accounts in other slots remain in the table,
-    /// but lookups do not find them.
+    /// The hash slots (customer partitions, not table positions) that this shard serves, if it has been split.
+    /// Accounts in other hash slots remain in the table, but lookups do not find them.
     pub(crate) served: Option<Box<Slots>>,
     /// The value of `served` when the book was last packed.
     pub(crate) packed_for: Option<Box<Slots>>,
@@ -126,7 +126,7 @@ impl Accounts {
         self.packed_index.find(hash, |slot| self.id_of(AccountSlot::new(slot)) == id)
     }
 
-    /// Packs the accounts whose flag, by slot, is set.
+    /// Packs the accounts for which `is_cold`, indexed by account slot, is true.
     pub(crate) fn pack_cold_accounts(&mut self, is_cold: &[bool]) {
         self.table.pack_cold_records(&|slot, _| is_cold[slot]);
         self.packed_index
@@ -139,7 +139,7 @@ impl Accounts {
         self.table.allocated_bytes().saturating_add(index)
     }
 
-    /// Prefetches the index entry at an id's home position.
+    /// Prefetches the index bucket at which the lookup of an id with this hash starts.
     #[inline]
     pub(crate) fn prefetch_index_entry(&self, hash: u32) {
         self.index.prefetch(hash);

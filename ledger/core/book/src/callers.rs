@@ -22,7 +22,7 @@ pub struct RecordedCallers {
     pub since: Option<RecordNumber>,
     /// The caller of all records from `told_at` onwards.
     pub name: String,
-    /// The position of the latest caller record, or `since`.
+    /// The journal position just after the latest caller record, or `since` if there is none.
     pub told_at: RecordNumber,
 }
 

@@ -14,7 +14,8 @@ pub(crate) fn prefetch<T: Copy>(value: &T) {
     // SAFETY: the instruction needs SSE, which every x86-64 CPU has. It cannot fault and changes no memory.
     let prefetch_at = |offset| unsafe { _mm_prefetch::<_MM_HINT_T0>(start.wrapping_add(offset)) };
     (0..size_of::<T>()).step_by(CACHE_LINE_BYTES).for_each(prefetch_at);
-    // Such a value may end in one more line. The tables of other sizes are aligned so that theirs do not.
+    // A value whose size is not a power of two may extend into one more cache line. Tables of records with
+    // power-of-two sizes are aligned so that this cannot happen.
     if size_of::<T>() > align_of::<T>() && !size_of::<T>().is_power_of_two() {
         prefetch_at(size_of::<T>().saturating_sub(1));
     }

@@ -111,7 +111,8 @@ impl Customer {
 
     /// Counts a payment to others, or an amount returned to the customer.
     pub(crate) fn record_spending_change(&mut self, change: &SpendingChange) {
-        // An account with its own spending rule is checked before it is added to a record.
+        // An account with its own spending rule gets here even if it has not been added to the customer's record.
+        // It then uses the earliest timestamp of the record's accounts.
         let since = if self.accounts.contains(&change.slot) {
             self.since.get(&change.slot).copied()
         } else {

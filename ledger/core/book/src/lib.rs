@@ -1,10 +1,9 @@
 //! The book: a state machine of accounts, transfers and loans that is a pure function of the log.
 //!
-//! **Invariants.** The same commands produce the same bytes on every replica and in every release. The crate
-//! uses no clock, disk, network, randomness, hash iteration order or floating point, and threads only to calculate
-//! pure functions ahead. Debits equal
-//! credits in every ledger after every command. Records that have left memory are read back, unchanged, through a
-//! trait that the owner implements: see [`retirement`].
+//! **Invariants.** The same commands produce the same bytes on every replica and in every release. The crate uses
+//! no clock, disk, network, randomness, hash iteration order or floating point, and uses threads only to calculate
+//! pure functions in advance. Debits equal credits in every ledger after every command. Records that have left
+//! memory are read back, unchanged, through a trait that the owner implements: see [`retirement`].
 //!
 //! **Layers**, from top to bottom. A module imports only from lower layers.
 //!

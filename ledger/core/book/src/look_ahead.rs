@@ -1,9 +1,9 @@
 //! Cache prefetching: requests the memory that later transfers of a batch need while earlier ones are applied.
 //!
 //! Ids are uniformly distributed, so almost every access to an index or an account is a cache miss. A transfer's
-//! index entries are requested [`INDEX_PREFETCH_DISTANCE`] events ahead. When they have arrived, [`RECORD_PREFETCH_DISTANCE`] events
-//! ahead, they are read to request the accounts. Nothing is decided here: planning repeats every lookup and finds
-//! the data in cache.
+//! index entries are requested [`INDEX_PREFETCH_DISTANCE`] events ahead. When they have arrived,
+//! [`RECORD_PREFETCH_DISTANCE`] events ahead, they are read to request the accounts. Nothing is decided here:
+//! planning repeats every lookup and finds the data in cache.
 
 use crate::book::Book;
 use crate::slots::hash_of;

@@ -4,8 +4,7 @@ use crate::account::Balances;
 use crate::quantity::Timestamp;
 use crate::status::{CreateAccountStatus, CreateTransferStatus};
 
-/// Maximum events per command: 1 MiB of records minus one header, as in the protocol that Fen's users already
-/// know.
+/// Maximum events per command: 1 MiB of records minus one header, as in `TigerBeetle`'s protocol.
 pub const EVENTS_MAX: usize = 8_189;
 
 /// Maximum chains resolved by one command. Each chain may have as many transfers as a command has events.

@@ -36,8 +36,9 @@ use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 /// Page size in bytes.
 pub const PAGE_BYTES: usize = 65_536;
 
-/// While pages are waiting to be copied, this adds half a microsecond per write, and at most an eighth of the
-/// accounts is saved.
+/// One in this many writes to frozen pages copies its whole page; the others save only the old record. While pages
+/// are waiting to be copied, this adds half a microsecond per write, and the saved records total at most an eighth
+/// of the accounts.
 const WRITES_PER_COPY: usize = if cfg!(test) { 4 } else { 64 };
 
 /// A page's contents at the freeze.
@@ -112,7 +113,8 @@ enum PageRepresentation<T, const PER_PAGE: usize> {
     Absent,
 }
 
-/// Only a [`TieredTable`] evicts records, and it borrows none of those.
+/// The panic message for borrowing an evicted record. Only a [`TieredTable`] evicts records, and it never borrows
+/// an evicted one.
 const RESIDENCY_INVARIANT: &str = "a borrowed record is in memory";
 
 /// The value of a record in a frozen page before a write changed it.
@@ -201,7 +203,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         self.get_from_compacted_page(page, index_in_page)
     }
 
-    /// The rare cases of [`PagedTable::get`], apart so that the usual one is inlined.
+    /// Handles the rare cases of [`PagedTable::get`]. It is a separate function so that the common case can be
+    /// inlined.
     #[cold]
     #[inline(never)]
     fn get_from_compacted_page(&self, page: usize, index_in_page: usize) -> &T {
@@ -254,7 +257,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         self.read_from_compacted_page(page, index_in_page)
     }
 
-    /// The other cases of [`PagedTable::read`], apart so that the usual one is inlined.
+    /// Handles the rare cases of [`PagedTable::read`]. It is a separate function so that the common case can be
+    /// inlined.
     #[inline(never)]
     fn read_from_compacted_page(&self, page: usize, index_in_page: usize) -> T {
         match &self.pages[page] {

@@ -267,7 +267,7 @@ impl Pendings {
             .map(|(_, position)| self.table.get(*position))
     }
 
-    /// Prefetches the index entry at an id's home position.
+    /// Prefetches the index bucket at which the lookup of an id with this hash starts.
     #[inline]
     pub(crate) fn prefetch_index_entry(&self, hash: u32) {
         self.index.prefetch(hash);

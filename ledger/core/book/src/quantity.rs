@@ -127,7 +127,7 @@ quantity! {
     RecordNumber(u64)
 }
 
-/// The largest timestamp. The top bit is reserved, as in the protocol whose statuses Fen shares.
+/// The largest timestamp. The top bit is reserved, as in `TigerBeetle`'s protocol, whose statuses Fen shares.
 pub const TIMESTAMP_MAX: Timestamp = Timestamp::new((1 << 63) - 1);
 
 /// Nanoseconds in a second.

@@ -1,5 +1,5 @@
-//! Rebuilds id indexes on restart. The restore only hashes the ids; a thread for each large table indexes them meanwhile,
-//! or compares them with the index that was stored when the ledger was closed.
+//! Rebuilds id indexes on restart. The restore only hashes the ids; a thread for each large table indexes them
+//! concurrently, or compares them with the index that was stored when the ledger was closed.
 
 use crate::slots::{BulkLoader, IndexReconciler, LoadedIndex, RepeatedHashes, StoredIndex, hash_of};
 use std::panic::resume_unwind;
@@ -196,7 +196,7 @@ mod tests {
         assert_all_found(u32::try_from(THREADED_IDS_MIN).unwrap() + 1);
     }
 
-    /// Whole blocks have no entry, and the table ends before the expected count.
+    /// Some blocks contain only records without an entry, and the table ends before the expected count.
     #[test]
     fn records_without_an_entry_are_skipped() {
         let count = u32::try_from(THREADED_IDS_MIN).unwrap();

@@ -1,6 +1,6 @@
-//! Retirement: loans that have been inactive for [`LOAN_EVICTION_AFTER_DAYS`], their events, and credit decisions and
-//! settled receivables of that age leave memory. They stay in the pages of the checkpoint, and their ids move into indexes that the
-//! checkpoint stores as well.
+//! Retirement: loans that have been inactive for [`LOAN_EVICTION_AFTER_DAYS`], their events, and credit decisions
+//! and settled receivables of that age leave memory. They stay in the pages of the checkpoint, and their ids move
+//! into indexes that the checkpoint stores as well.
 //!
 //! ```text
 //! freeze -> checkpoint is durable -> Book::attach_checkpoint -> Book::retire_step, until false -> freeze
@@ -35,7 +35,7 @@ const LAYOUT_VERSION: u8 = 1;
 /// The tables with records that can be retired, in the order in which the checkpoint lists them.
 pub(crate) type TieredTables<'a> = [(Table, &'a mut dyn AnyTieredTable); 8];
 
-/// The next piece of work of a sweep. The numbers are the pages at which to continue.
+/// The next stage of a retirement sweep. Each number is the page at which the stage continues.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum RetirementSweepStage {
     Index,
@@ -56,7 +56,8 @@ pub(crate) struct RecordRetirementState {
     pub(crate) stage: Option<RetirementSweepStage>,
     /// The business date on which a sweep last left nothing to retire.
     pub(crate) swept_on: Option<Day>,
-    /// The business date on which the running sweep began, unless it has deferred work.
+    /// The business date on which the running sweep finished moving ids to the stored indexes. `None` before that,
+    /// or if it has deferred ids to the next checkpoint.
     pub(crate) sweeping_on: Option<Day>,
 }
 

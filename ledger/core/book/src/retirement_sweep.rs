@@ -1,8 +1,8 @@
 //! Retires records in short steps between commands. See [`retirement`](crate::retirement).
 //!
 //! A sweep first moves the ids of old records into the stored indexes, and then visits the resident pages that
-//! those cover: loans, then the facts, collection cases and events of the loans that have left memory, then decisions and
-//! receivables.
+//! those indexes cover: loans, then the facts, collection cases and events of the loans that have left memory, then
+//! decisions and receivables.
 
 use crate::book::Book;
 use crate::retirement::{

@@ -106,8 +106,8 @@ impl Table {
         (62, Table::MonthEndTotals),
     ];
 
-    /// The tables of the open chunk, the products and the payment files. Every checkpoint contains all of
-    /// their pages and reuses none from an earlier checkpoint.
+    /// The tables of the open chunk, and those that are stored as bytes, such as the products and the payment
+    /// files. Every checkpoint contains all of their pages and reuses none from an earlier checkpoint.
     pub const OF_OPEN_CHUNK: [Table; 13] = [
         Table::Records,
         Table::Touches,

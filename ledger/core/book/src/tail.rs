@@ -180,8 +180,8 @@ impl Tail {
         self.full.push_back((Arc::new(chunk), index));
     }
 
-    /// Records an account's first entry in the open chunk, with its prior recorded balances and its previous
-    /// chunk marker.
+    /// Records an account's first entry in the open chunk, with its prior recorded balances and `previous`: one
+    /// plus the number of the last earlier chunk with an entry for the account, or zero if there is none.
     #[inline]
     pub(crate) fn record_first_account_entry(&mut self, slot: AccountSlot, opening: Balances, previous: u32) {
         self.open.touches.push(OpeningBalance { opening, slot, previous, reserved: 0 });

@@ -1,6 +1,6 @@
-//! Replays loan scenarios published by other engines. Each has terms, events and the expected instalment
-//! tables, which must match to the cent. Each file in `tests/published_scenarios` is one scenario. Set `FEN_SCENARIOS=DIR` to
-//! read another directory.
+//! Replays loan scenarios published by other engines. Each has terms, events and the expected instalment tables,
+//! which must match to the cent. Each file in `tests/published_scenarios` is one scenario. Set `FEN_SCENARIOS=DIR`
+//! to read another directory.
 //!
 //! Known Fineract behaviours that Fen does not follow: a rate takes effect the day before its stated date; a
 //! re-aged loan's arrears are merged into its new instalments; amounts overdue beyond the last open

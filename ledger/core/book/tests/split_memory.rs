@@ -13,7 +13,7 @@ use fen_book::{
 };
 use fen_terms::Rate;
 
-/// Enough for the partly filled last pages to matter little.
+/// The default number of customers: enough that the partly filled last pages have little effect on the figures.
 const CUSTOMERS: u128 = 8_100;
 
 fn customer(number: u128) -> AccountId {

@@ -39,8 +39,9 @@ impl Book {
         if is_unchanged { Status::Exists } else { Status::Created }
     }
 
-    /// Returns the status that prevents closing a customer, if anything is outstanding on this account or the
-    /// others under the record. It could not be paid in or out after the closure.
+    /// Returns the status that prevents closing a customer, if anything is outstanding on this account or on the
+    /// other accounts in the customer's record. An outstanding amount could not be paid in or out after the
+    /// closure.
     fn closure_blocker(&self, account_id: AccountId, slot: AccountSlot) -> Option<Status> {
         let entry = self.purposes.customers.owner_of(account_id);
         let is_under_record = entry.is_some_and(|entry| entry.accounts.contains(&slot));

@@ -103,7 +103,7 @@ impl Book {
         reply
     }
 
-    /// Burns the ids of cross-shard payments that fail on every attempt.
+    /// Marks the ids of cross-shard payments that fail on every attempt as permanently rejected.
     fn burn_abandoned_steps(&mut self) {
         let steps = core::mem::take(&mut self.payment_steps).into_iter();
         for (id, _) in steps.filter(|(_, step)| *step == PaymentStep::GivenUp) {

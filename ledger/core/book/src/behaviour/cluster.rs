@@ -23,9 +23,10 @@ rules! {
     records_rejected_proposals since FIFTH;
     /// The cluster directory records commands that fail an assertion, so that a shard can skip them.
     skips_failed_commands since FIFTH;
-    /// A deposit product can have the terms for which `DepositTerms::has_later_fields` is true.
+    /// A deposit product can have the terms for which `DepositTerms::has_extended_fields` is true.
     supports_extended_deposit_terms since FIFTH;
-    /// The payee's position lists a cross-shard reservation under the id that the payer gave it.
+    /// A lookup of the payee's account and its reservations lists a cross-shard reservation under the id that the
+    /// payer gave it.
     shows_payer_ids_of_reservations since FIFTH;
     /// The gateway checks the customers of receivable holders on other shards.
     checks_remote_receivable_holders since FIFTH;
@@ -54,12 +55,13 @@ rules! {
     /// A receivable's payment to another shard carries its value date and is made before the next day is closed.
     pays_remote_holders_on_the_due_date since SIXTH;
 
-    /// The home shard of a loan, receivable or decision id holds the object or a forwarding record.
+    /// The shard to which a loan, receivable or decision id hashes (its home shard) holds either the object or a
+    /// forwarding record that points to it.
     forwards_ids_from_home_slots since SIXTH;
 
     /// A cross-shard transfer has a maximum amount, so that no customer can fill a clearing account.
     limits_cross_shard_amounts since SIXTH;
-    /// An incoming payment is rejected for good if an undecided outgoing payment has its id.
+    /// An incoming payment is rejected permanently if an undecided outgoing payment has its id.
     reserves_ids_of_undecided_payments since SIXTH;
     /// Several shards can be read at one point in time, and the trial balance omits clearing accounts.
     reads_consistent_cuts since SIXTH;

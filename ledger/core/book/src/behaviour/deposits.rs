@@ -39,13 +39,14 @@ rules! {
     starts_posting_dates_with_version since FIFTH;
     /// All overdue periods of a savings account are posted on the same day.
     posts_overdue_periods_together since FIFTH;
-    /// If a matured deposit earns on its interest too, withdrawals do not draw on that interest first.
+    /// If the terms pay interest after maturity on both the deposit and its interest, withdrawals from a matured
+    /// deposit are not taken from that interest first.
     compounds_interest_after_maturity since FIFTH;
     /// A day with a net outflow draws first on non-compounding interest, by value date, even if value dates
     /// are supplied late. Reversing a payment restores the non-compounding interest that it consumed.
     tracks_paid_interest_by_day since FIFTH;
-    /// Non-compounding interest is capped at the balance: interest that repaid an overdraft is no longer
-    /// charged for, and the overdraft's cost no longer earns.
+    /// Non-compounding interest is capped at the balance. Interest that repaid an overdraft no longer incurs
+    /// overdraft interest, and the overdraft interest charged no longer earns interest.
     caps_uncompounded_interest since FIFTH;
     /// Reversed interest reduces interest expense and is not income.
     books_reversed_interest_as_expense since FIFTH;

@@ -9,17 +9,19 @@ rules! {
     rejects_expired_spending_rules since FOURTH;
     /// When a spending rule ends, held or reserved funds are transferred later rather than with the remainder.
     defers_held_remainders since FOURTH;
-    /// Postings by the bank, amounts owed and payments in another currency do not count; the members of a
-    /// chain count sequentially. Releasing a reservation that predates a limit or rule does not credit that
-    /// limit or rule; pending credits count as the customer's.
+    /// Postings by the bank, amounts owed and payments in another currency do not count as spending; the members of
+    /// a chain count sequentially. Releasing a reservation that predates a limit or rule does not reduce the amount
+    /// spent under it; pending credits count towards the customer's balance.
     counts_spending_by_origin since FIFTH;
     /// Each member of a linked chain is checked against the spending of the members before it.
     counts_chain_members_sequentially since FIFTH;
     /// Pending credits count towards a customer's balance limit.
     counts_pending_credits_in_balance_limit since FIFTH;
-    /// A new spending rule counts from zero, and its remainder may go to an account on another shard.
+    /// A new spending rule starts with nothing spent, and the account for its remaining balance may be on another
+    /// shard.
     resets_spending_with_new_rule since FIFTH;
-    /// Reservations are preserved; the remainder under a spending rule can also go to another shard.
+    /// Reservations are preserved; the balance that remains when a spending rule ends can also be paid to an
+    /// account on another shard.
     pays_remainders_across_shards since FIFTH;
     /// A reversal ignores limits, rules, holds and states, and the reversed payment no longer counts as
     /// spending.
@@ -31,16 +33,17 @@ rules! {
     /// A customer who still holds anything cannot be closed; for a closed customer no deposit, receivable or
     /// repaid loan can start again.
     checks_customer_closure since FIFTH;
-    /// A customer's spending is kept per currency, and an account's payments count from when it joined.
+    /// A customer's spending is tracked per currency, and an account's payments count from when the account was
+    /// added to the customer's record.
     tracks_customer_record_changes since FIFTH;
     /// An account that is opened in a chain is subject to its customer's record at once.
     applies_customer_record_to_new_accounts since FIFTH;
     /// Opening an account again returns `exists`, regardless of the agreements on it.
     ignores_agreements_on_account_retry since FIFTH;
-    /// An existing account is not reported to `exist` if the request has an opening balance or limit that it
-    /// never had.
+    /// A repeated request to open an account does not return `exists` if it has an opening balance or limit that
+    /// the account never had.
     compares_opening_on_account_retry since FIFTH;
-    /// A registered file is not reported to `exist` if the request has a different sum.
+    /// A repeated request to register a payment file does not return `exists` if it has a different total.
     compares_sum_on_file_retry since FIFTH;
     /// Reversals and claim collections by the bank incur no fee and do not reactivate a dormant account; an
     /// account closed by a reservation is reopened only by voiding it.

@@ -46,15 +46,16 @@ named! {
         WrittenOff = 6, "written_off";
         /// The principal at the previous month-end. The detail is `16 * from + to`, in [`ROLL_RATE_STATES`].
         Roll = 7, "roll";
-        /// The change in a vintage's disbursements. From here on, the detail is a [`month_number`].
+        /// The change in a vintage's disbursements. For this and the following measures, the detail is the
+        /// vintage's [`month_number`].
         VintageDisbursed = 8, "vintage_disbursed";
         /// The change in a vintage's write-offs.
         VintageWrittenOff = 9, "vintage_written_off";
         /// A vintage's outstanding principal.
         VintageOutstanding = 10, "vintage_outstanding";
-        /// The part of it that is more than 30 days past due.
+        /// The outstanding principal of a vintage's loans that are more than 30 days past due.
         VintageOver30 = 11, "vintage_over_30";
-        /// The part of it that is more than 90 days past due.
+        /// The outstanding principal of a vintage's loans that are more than 90 days past due.
         VintageOver90 = 12, "vintage_over_90";
     }
 }
@@ -107,7 +108,7 @@ pub(crate) struct CollectionCaseRecord {
     /// The day number of the last reminder, if there is one.
     pub(super) reminded_on: i32,
     pub(super) reminders: u16,
-    /// The current officer and branch; zero means neither.
+    /// The number of the loan's current team, which is a combination of officer and branch; zero means neither.
     pub(super) team: u16,
     /// The team at the last month-end.
     reported_team: u16,
@@ -123,8 +124,8 @@ impl CollectionCaseRecord {
         self.month != 0 && self.state >= STATE_REPAID
     }
 
-    /// Returns whether only a new loan event can make the loan count again. After a reassignment, its share of
-    /// its vintage still has to move.
+    /// Returns whether month-ends can skip the loan until its next event: it has left the portfolio and has not
+    /// been reassigned since. After a reassignment, its vintage totals must still move to the new team.
     pub(super) fn is_finished_reporting(&self) -> bool {
         self.has_left_portfolio() && self.team == self.reported_team
     }
@@ -163,7 +164,7 @@ impl CollectionCaseRecord {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct TakingsLoanCaseRecord {
     pub(super) case: CollectionCaseRecord,
-    /// Everything that had been repaid or was overdue at the last month-end.
+    /// The total repaid plus the amount overdue, as of the last month-end.
     pub(super) billed: Money,
 }
 
@@ -171,7 +172,7 @@ pub(super) struct TakingsLoanCaseRecord {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ReportingMonth {
     pub(super) first: Day,
-    /// The day after the last one.
+    /// The day after the last day that is included.
     pub(super) as_of: Day,
     /// When the previous month ended, if it was recorded.
     pub(super) began_at: Option<Timestamp>,
@@ -241,7 +242,8 @@ impl ProductTallyWriter<'_> {
         }
     }
 
-    /// Replaces the loan's share of its vintage, which moves with it to another team.
+    /// Replaces the loan's contribution to its vintage's totals. If the loan was reassigned, the contribution moves
+    /// to the new team.
     fn replace_vintage_share(&mut self, before: &CollectionCaseRecord, now: &CollectionCaseRecord) {
         let share = |record: &CollectionCaseRecord| {
             (record.reported_team, record.vintage, record.drawn, record.written_off_principal())

@@ -294,8 +294,8 @@ impl CollectionCaseRegister {
         Status::Created
     }
 
-    /// Drops the promises of the scheduled loans that have left in a split. The totals so far cannot be
-    /// divided, so they stay with the parent.
+    /// Drops the promises of the scheduled loans that moved to another shard in a split. The recorded monthly
+    /// totals cannot be divided, so they stay with the parent shard.
     pub(crate) fn drop_promises_of_moved_loans(&mut self, book: AllLoans<'_>, is_parent: bool) {
         let is_kept = |id: &LoanId| book.loans.holds(*id) || book.microfinance.by_id.contains_key(id);
         self.promises.retain(|loan_id, _| is_kept(loan_id));

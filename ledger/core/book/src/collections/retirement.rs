@@ -1,9 +1,9 @@
 //! Retires the case records of retired loans, and lets a month-end skip those loans without reading them. See
 //! [`retirement`](crate::retirement).
 //!
-//! **Invariants.** A case record leaves memory only if its loan has left the portfolio, and a loan only if it has
-//! not changed since [`CollectionCaseRegister::recorded_through`]. So [`CollectionCaseRegister::next_to_measure`] returns the same loan
-//! whatever is retired.
+//! **Invariants.** A case record leaves memory only if its loan has left the portfolio, and a loan leaves memory
+//! only if it has not changed since [`CollectionCaseRegister::recorded_through`]. So
+//! [`CollectionCaseRegister::next_to_measure`] returns the same loan whatever is retired.
 
 use super::lending::LoanLocation;
 use super::register::CollectionCaseRegister;
@@ -18,8 +18,8 @@ impl CollectionCaseRegister {
         (Table::CollectionCases, &mut self.records)
     }
 
-    /// Returns a time such that no unfinished or future month-end needs the changes up to it of a loan that has
-    /// left the portfolio.
+    /// Returns the time up to which month-ends have recorded all changes. No unfinished or future month-end needs a
+    /// loan that has left the portfolio and has not changed since then.
     pub(crate) fn recorded_through(&self) -> Timestamp {
         let began_at = self.pass.as_ref().and_then(|pass| pass.month.began_at);
         began_at.or(self.last_ended_at).unwrap_or(Timestamp::MAX)

@@ -324,7 +324,8 @@ impl<'a> CollectionsView<'a> {
     ) -> CasePage {
         let selection = self.prepare_scan_filter(filter);
         let (mut total, mut remaining) = (0_u64, 0_usize);
-        // Whenever the candidates fill two pages, the worse half is dropped and its best becomes the bound.
+        // Whenever there are more than two pages of candidates, keep the best page. The first cursor that was
+        // dropped becomes the bound that later candidates must precede.
         let (mut candidates, mut bound) = (Vec::<(ListCursor, LoanLocation)>::new(), None::<ListCursor>);
         self.book.for_each_open(|open| {
             let loan = open.at;

@@ -83,7 +83,8 @@ impl BatchProcessor for TransferBatch {
     }
 
     fn record_rejection(book: &mut Book, event: &Transfer, status: Status) {
-        // The request is consumed by its first attempt, whatever the outcome.
+        // If this transfer pays the remaining balance of an expired spending rule, it is attempted only once,
+        // whatever the outcome.
         book.purposes.remainders.remove(&event.id);
         if debits_clearing_account(event) && status.is_checked_after_id() {
             book.burn_leg_id(event.id, status);

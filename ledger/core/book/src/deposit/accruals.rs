@@ -19,8 +19,8 @@ use fen_deposits::{Accrued, Shares};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-/// The group ([`Deposits::accrual_group_of`]) and the opening day of deposits still on introductory rates, or
-/// [`STANDARD_RATES_KEY`] for all other deposits.
+/// The accrual group ([`Deposits::accrual_group_of`]) and a second element: the opening day for deposits still on
+/// introductory rates, or [`STANDARD_RATES_KEY`] for all other deposits.
 pub(crate) type AccrualKey = (u32, i32);
 
 /// The key for deposits to which introductory rates do not or no longer apply.
@@ -29,6 +29,7 @@ const STANDARD_RATES_KEY: i32 = i32::MIN;
 /// Deposits whose balances are aggregated.
 #[derive(Default)]
 pub(crate) struct AccrualGroup {
+    /// The total balance of the group's deposits, by rate tier.
     pub(crate) shares: Shares,
     pub(crate) earned: Accrued,
     /// Every deposit that has been in the group, if the group ends with the introductory period.

@@ -111,8 +111,8 @@ impl DepositDetails {
         }
     }
 
-    /// Removes a reversed payment from the count of such a month. Returns the previous count, or zero if it
-    /// is unknown.
+    /// Removes a reversed payment from the count of a past month that exceeded the free allowance. Returns the
+    /// previous count, or zero if it is unknown.
     pub(crate) fn uncount_payment(&mut self, index: u32, month: i32) -> u16 {
         let Some(count) = self.payment_counts.get_mut(&(index, month)) else { return 0 };
         let before = *count;

@@ -175,8 +175,8 @@ impl NonEarningInterestState {
         self.opening = self.opening.saturating_add(net);
     }
 
-    /// Caps the non-earning interest at the day's opening balance. If overdrafts bear interest, charged
-    /// interest does not count towards it.
+    /// Caps the non-earning interest at the day's opening balance. If overdrafts bear interest, it is also kept at
+    /// or above zero, so that overdraft interest does not count towards it.
     pub(crate) fn clamp_non_earning_interest(&mut self, charges_overdraft_interest: bool) {
         let minimum = if charges_overdraft_interest { 0 } else { self.idle.min(0) };
         let bounded = self.idle.clamp(minimum, self.opening.max(0));

@@ -8,14 +8,14 @@ use super::product::{DepositProduct, year_month_number};
 use super::register::{DepositRecord, Deposits, day_from_number};
 use fen_terms::Day;
 
-/// Returns the truncated month number that a record stores.
+/// Returns the low byte of a month number, which is all that a deposit record stores.
 fn truncated_month_number(month: i32) -> u8 {
     let [month_code, ..] = month.to_le_bytes();
     month_code
 }
 
 impl DepositRecord {
-    /// Returns the code of the last month with a payment, and the number of payments in it.
+    /// Returns the truncated number of the last month with a payment, and the number of payments in it.
     fn last_payment_month_and_count(&self) -> (u8, u16) {
         let [_, month, low, high] = self.state.to_le_bytes();
         (month, u16::from_le_bytes([low, high]))

@@ -1,9 +1,9 @@
 //! The book's register of interest-bearing accounts: one record per deposit, and the closing balances of its
 //! open period.
 //!
-//! **Invariants.** The steps of a deposit form a list in date order. The current balance has applied since
-//! `since` and is stored in the account itself. Every index is derived from the tables, so a checkpoint holds
-//! only the tables.
+//! **Invariants.** The closing balances of a deposit (its `Step`s) form a linked list in date order. The current
+//! balance has applied since `since` and is stored in the account itself. Every index is derived from the tables,
+//! so a checkpoint holds only the tables.
 
 mod checkpoint;
 
@@ -28,10 +28,11 @@ pub(crate) const FLAG_OPEN: u32 = 1;
 pub(crate) const FLAG_RENEWS_AT_MATURITY: u32 = 2;
 /// The deposit makes no payments until its customer reactivates it.
 pub(crate) const FLAG_DORMANT: u32 = 4;
-/// The opening month has already been charged for. On a closed deposit, the month of its last day has.
+/// The monthly fee for the opening month has already been charged. On a closed deposit, the flag refers to the
+/// month of its last day instead.
 pub(crate) const FLAG_MONTH_CHARGED: u32 = 8;
 
-/// The wake date of a deposit for which no day-end has anything to post.
+/// The value of `wakes_on` for a deposit that has no posting scheduled.
 pub(crate) const NO_WAKE_DAY: i32 = i32::MAX;
 
 /// The stored record of a deposit.
@@ -60,9 +61,9 @@ pub struct DepositRecord {
     pub(crate) first_step: u32,
     /// The index, plus one, of the newest closing balance.
     pub(crate) last_step: u32,
-    /// The first byte holds [`FLAG_OPEN`], [`FLAG_RENEWS_AT_MATURITY`], [`FLAG_DORMANT`] and [`FLAG_MONTH_CHARGED`]. From behaviour version
-    /// 5, the second byte holds the truncated number of the last month with an outgoing payment, and the
-    /// upper half holds that month's payment count.
+    /// The first byte holds [`FLAG_OPEN`], [`FLAG_RENEWS_AT_MATURITY`], [`FLAG_DORMANT`] and
+    /// [`FLAG_MONTH_CHARGED`]. From behaviour version 5, the second byte holds the truncated number of the last
+    /// month with an outgoing payment, and the upper half holds that month's payment count.
     pub(crate) state: u32,
     /// Outgoing payments that have not been charged for yet. From behaviour version 5 this is signed:
     /// chargeable payments, minus those that were charged for and later reversed.
@@ -110,6 +111,7 @@ pub struct Deposits {
     free: u32,
     /// The index, plus one, of each account's deposit record.
     of_account: Vec<u32>,
+    /// The schedule of postings, as pairs of `wakes_on` and deposit index.
     wakes: BTreeSet<(i32, u32)>,
     /// The schedule of dormancy checks for deposits that are not dormant.
     dormancy_checks: BTreeSet<(i32, u32)>,
@@ -289,8 +291,8 @@ impl Deposits {
         }
     }
 
-    /// Takes the first deposit that is due to wake by the given day. It does not wake again until
-    /// [`Deposits::set_wake_day`] reschedules it.
+    /// Removes from the schedule and returns the first deposit with a posting due by the given day. It is not
+    /// returned again until [`Deposits::set_wake_day`] reschedules it.
     pub(crate) fn pop_due_deposit(&mut self, by: Day) -> Option<u32> {
         self.wakes.first().filter(|(on, _)| *on <= by.number())?;
         let (_, index) = self.wakes.pop_first()?;
@@ -298,7 +300,7 @@ impl Deposits {
         Some(index)
     }
 
-    /// Returns the deposits that are next to wake by the given day, for prefetching.
+    /// Returns the next deposits with a posting due by the given day, for prefetching.
     pub(crate) fn deposits_due_by(&self, by: Day) -> impl Iterator<Item = u32> {
         self.wakes.iter().take_while(move |(on, _)| *on <= by.number()).map(|(_, index)| *index)
     }

@@ -23,10 +23,13 @@ const DAYS_BYTES_MAX: usize = 598;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct PackedValueDays {
+    /// The opening balance of the current day, including interest posted since.
     opening: i128,
+    /// The part of the opening balance that does not earn interest.
     idle: i128,
     /// The deposit's index plus one, or zero if the record is free.
     owner: u32,
+    /// The current day, as a day number.
     on: i32,
     /// Number of bytes used in `days`.
     len: u16,

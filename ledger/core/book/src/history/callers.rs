@@ -46,8 +46,8 @@ impl Book {
         let Some(since) = recorded.since else { return };
         if *current_caller == recorded.name {
             let distance = self.tail.next_number().get().saturating_sub(recorded.told_at.get());
-            // If no caller was ever named, there is nothing to search for. Earlier behaviour versions never
-            // repeated the record for an anonymous caller.
+            // If no caller was ever named, readers have no caller record to search for, so none is needed. Earlier
+            // behaviour versions never repeated the record for an anonymous caller.
             let is_anonymous = current_caller.is_empty()
                 && (recorded.told_at == since || !self.behaviour().repeats_anonymous_caller_records());
             if distance < CALLER_RECORD_INTERVAL || is_anonymous {

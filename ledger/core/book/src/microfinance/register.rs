@@ -55,7 +55,8 @@ pub struct MicrofinanceRegister {
     pub(crate) payments: BTreeMap<(LoanId, u128), (MicrofinanceAction, bool)>,
     /// The secured loans whose provision relief day-end must recalculate at the start of a day.
     pub(crate) stale: BTreeSet<(Day, LoanId)>,
-    /// The party and the amount of each event of an ordinary loan that a call caused, for its reversal.
+    /// The paying party and the amount of each ordinary loan event that a guarantee or group call caused, by event
+    /// id. Used if the event is reversed.
     pub(crate) called_repayments: BTreeMap<u128, (SecurityLink, Money)>,
     pub(crate) remote: CrossShardLoanSecurity,
 
@@ -132,8 +133,8 @@ impl MicrofinanceRegister {
         loans.into_iter().chain(self.stale.first().map(|(day, _)| *day)).min()
     }
 
-    /// If a change releases a part of a loan's provision, takes the same part of its relief off that release, so
-    /// that the relief never exceeds the provision. Returns the amount.
+    /// If `change` releases a fraction of a loan's provision, reduces that release by the same fraction of the
+    /// loan's provision relief, so that the relief never exceeds the provision. Returns the reduction.
     pub(crate) fn deduct_relief_from_release(
         &self,
         id: LoanId,

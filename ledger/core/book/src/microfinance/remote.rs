@@ -17,7 +17,8 @@
 //! repeated, delayed and reordered without effect. Money that the loan no longer needs is refunded by the next
 //! request, so the parts of the clearing account sum to zero once every request is acknowledged.
 //!
-//! **Limits.** Links and commitments are never removed, because their numbers reject late messages.
+//! **Limits.** Links and commitments are never removed, because their sequence numbers are needed to reject late
+//! messages.
 
 pub(super) mod codec;
 
@@ -72,7 +73,7 @@ pub(crate) struct SecurityLinkRequest {
     pub(crate) amount: Money,
     /// The part of it that is on hold, or that counts against the item's value.
     pub(crate) held: Money,
-    /// The total that the party has paid for this loan.
+    /// The total that the party should have paid for this loan once the request is applied.
     pub(crate) paid: Money,
 }
 
@@ -85,7 +86,7 @@ pub(crate) struct SecurityLinkReport {
     pub(crate) paid: Money,
     /// The amount that can be called, or the cover from a pledge.
     pub(crate) available: Money,
-    /// Whether the cover has changed since that request. The report is repeated until the next one arrives.
+    /// Whether the cover has changed since that request. The report is repeated until the next request arrives.
     pub(crate) is_revalued: bool,
 }
 
@@ -94,7 +95,7 @@ pub(crate) struct SecurityLinkReport {
 pub(crate) struct RemoteSecurityBorrowerState {
     /// The latest request.
     pub(crate) request: SecurityLinkRequest,
-    /// The total that the party's payments have repaid.
+    /// The total of the party's payments that has been applied to the loan.
     pub(crate) applied: Money,
     /// The amount that is called and not collected yet.
     pub(crate) called: Money,
@@ -194,7 +195,7 @@ impl CrossShardLoanSecurity {
         commitments.map(|(_, commitment)| commitment).filter(|one| one.applied.amount.is_positive())
     }
 
-    /// Has the cover from an item reported to the borrowers on other shards.
+    /// Queues reports of a collateral item's cover for the borrowers on other shards whose loans it secures.
     pub(crate) fn queue_cover_reports(&mut self, (owner, id): (AccountId, u128)) {
         let owed =
             self.commitments_of(owner, PartyRole::Owner(id)).filter(|one| one.applied.held.is_positive());

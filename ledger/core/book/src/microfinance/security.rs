@@ -34,6 +34,7 @@ pub(crate) struct Guarantee {
     pub(crate) debt: Money,
     /// The liability for which the hold was last adjusted.
     pub(crate) held: Money,
+    /// The total that the guarantor has paid.
     pub(crate) called: Money,
 }
 
@@ -58,6 +59,7 @@ pub(crate) struct LoanSecurity {
     pub(crate) pledges: BTreeMap<CollateralKey, Money>,
     /// The leader of the group that is liable.
     pub(crate) group: Option<AccountId>,
+    /// The total that the group's members have paid.
     pub(crate) group_called: Money,
     /// The posted reduction of the loan's provision.
     pub(crate) relief: Money,

@@ -19,7 +19,8 @@ pub(crate) struct PeriodRepayments {
     pub(crate) amount: Money,
     /// The sum of each repayment times its days since disbursement, which gives their average date.
     pub(crate) amount_days: Money,
-    /// The same with the square of the days, which gives their spread around that date.
+    /// The sum of each repayment times the square of its days since disbursement, which gives their spread around
+    /// the average date.
     pub(crate) amount_days_squared: Money,
 }
 
@@ -58,6 +59,7 @@ pub(crate) struct TakingsLoan {
     pub(crate) provision: Money,
     /// The day of the last change. During day-end it can be ahead of the business date.
     pub(crate) as_of: Day,
+    /// The next day at whose start day-end must process the loan.
     pub(crate) wakes_on: Option<Day>,
 }
 
@@ -203,7 +205,8 @@ impl TakingsLoan {
         self.repaid += amount;
     }
 
-    /// Reverses a repayment that was made on a day. What that day's period lacks comes from the latest ones.
+    /// Reverses a repayment that was made on `paid_on`. The amount is removed from that day's period, and any
+    /// excess over that period's repayments from the other periods, latest first.
     pub(crate) fn reverse_repayment(&mut self, amount: Money, paid_on: Day) {
         assert!(amount <= self.repaid, "a refund never exceeds the amount repaid");
         let (first, days) = (self.period_index_of(paid_on), self.disbursed_on.days_until(paid_on));

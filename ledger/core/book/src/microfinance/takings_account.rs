@@ -76,7 +76,8 @@ impl TakingsAccount {
         self.loans.iter().map(TakingsLoan::amount_owed).sum()
     }
 
-    /// Updates the intervals after a change at a timestamp, by which `repaid` was repaid.
+    /// Starts a new interval if a change at timestamp `at` has changed which loan sales repay. `repaid` is the
+    /// amount that the change repaid.
     pub(crate) fn update_repayment_intervals(&mut self, at: Timestamp, repaid: Money) {
         let active = self.active_loan_index();
         let open = self.intervals.last_mut().filter(|interval| interval.end.is_none());

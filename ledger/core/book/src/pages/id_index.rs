@@ -54,7 +54,7 @@ struct Leaf {
 struct LeafLevel {
     /// The leaves by their first entry.
     leaves: BTreeMap<IdSlotEntry, Leaf>,
-    /// The first entry of the leaf that was compacted last. Leaves take turns.
+    /// The first entry of the leaf that was compacted last. Leaves are compacted in round-robin order.
     cursor: IdSlotEntry,
 }
 
@@ -74,7 +74,7 @@ pub(crate) struct IdIndex {
     free: Vec<u32>,
     /// The pages that no durable checkpoint has yet.
     unstored: BTreeMap<u32, SharedPage>,
-    /// Those of them that the running checkpoint has not taken.
+    /// The pages in `unstored` that the running checkpoint has yet to take.
     frozen: Vec<u32>,
     /// A direct-mapped cache of filters.
     filters: Mutex<BTreeMap<u32, BloomFilter>>,

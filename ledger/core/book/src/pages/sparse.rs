@@ -46,7 +46,7 @@ pub(super) struct SparsePage<T> {
 }
 
 impl<T: Copy> SparsePage<T> {
-    /// Keeps the resident ones of all records of a page.
+    /// Creates a sparse page from `all` the records of a page, keeping those that `residency` marks as resident.
     pub(super) fn new(residency: ResidencyBitmap, all: &[T]) -> Self {
         let mut records = Vec::with_capacity(residency.resident_count());
         let resident = all.iter().enumerate().filter(|(index, _)| residency.contains(*index));

@@ -53,7 +53,7 @@ pub(crate) trait AnyTieredTable {
     fn stored_indexes(&mut self) -> &mut [IdIndex; 2];
 }
 
-/// The most pages that share a checkpoint's layout entry.
+/// The maximum number of pages in one run of a checkpoint's layout; see `encode_layout`.
 const RUN_PAGES_MAX: usize = 1 << 15;
 
 fn page_number(page: usize) -> u32 {

@@ -34,8 +34,8 @@ impl PlanningView<'_> {
     }
 }
 
-/// Returns the status for an id that was permanently rejected. A cross-shard payment gets the other shard's
-/// original reason again wherever a single book would repeat it.
+/// Returns the status for an id that was permanently rejected. For a cross-shard payment, that is the other shard's
+/// original reason, unless a single book would have burned the id for it and returned `id_already_failed`.
 fn previous_failure_status(request: TransferRequest<'_>, tombstone: &Transfer) -> Status {
     if !request.has_flags(TransferFlags::TO_OTHER_SHARD) {
         return Status::IdAlreadyFailed;

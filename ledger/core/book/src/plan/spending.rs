@@ -22,8 +22,8 @@ use fen_terms::Day;
 pub(crate) enum SpendingKind {
     /// The payer's own payment, which is checked and counted.
     Own,
-    /// A payment that the bank initiates or that is owed. A reservation may replace an earlier one that was
-    /// counted at this timestamp; zero means never.
+    /// A payment that the bank initiates or that is owed, which is not checked. If it is a reservation that
+    /// replaces an earlier one, the timestamp is when that one was counted as spent; zero means never.
     Exempt(Timestamp),
     /// The reversal of a payment.
     Reversal(PaymentTimestamps),
@@ -45,8 +45,8 @@ struct CompletedPayment {
     at: PaymentTimestamps,
 }
 
-/// Returns whether the ledger posted a record itself or for an amount owed. Such a record never counted as
-/// spending.
+/// Returns whether a record is one of the ledger's own postings or pays an amount owed, such as a loan repayment or
+/// a due claim. Such a record never counted as spending.
 fn is_bank_posting(record: &Transfer) -> bool {
     let code = record.code.get();
     is_bank_id(record.id.get())

@@ -1,7 +1,7 @@
 //! The state that planning reads: the book, overlaid with the effects of the earlier events of an open chain.
 //!
-//! A chain is atomic. Its events are planned in order against an [`PlannedChainChanges`] that holds the effects of the
-//! preceding ones, and are posted only after the last one is planned. Nothing is therefore ever rolled back.
+//! A chain is atomic. Its events are planned in order against a [`PlannedChainChanges`] that holds the effects of
+//! the preceding ones, and are posted only after the last one is planned. Nothing is therefore ever rolled back.
 
 use crate::account::{Account, AccountFlags};
 use crate::accounts::index_to_slot;
@@ -217,8 +217,8 @@ impl<'a> PlanningView<'a> {
         }
     }
 
-    /// Returns the record that a post or void refers to. Like [`PlanningView::find_record`], but includes transfers that
-    /// are pending or were pending when the command started, so that storage need not prefetch them.
+    /// Returns the record that a post or void refers to. Like [`PlanningView::find_record`], but includes transfers
+    /// that are pending or were pending when the command started, so that storage need not prefetch them.
     pub(crate) fn find_reservation_record(&self, id: TransferId) -> Option<&'a Transfer> {
         if let Some(open) = self.find_open_pending(id) {
             return Some(&open.transfer);

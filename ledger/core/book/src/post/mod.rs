@@ -66,7 +66,8 @@ impl Book {
         }
     }
 
-    /// Posts a client's transfer, which may also settle the balance with an external party to loans.
+    /// Posts a client's transfer. If either account holds the balance with an external party to loans, such as a
+    /// funder, also records the payment as settling that balance.
     #[inline]
     pub(crate) fn post_for_client(&mut self, plan: &TransferPlan) {
         self.post_transfer(plan);
@@ -113,8 +114,8 @@ impl Book {
         self.burn_id_with_reason(id, 0);
     }
 
-    /// Like [`Book::mark_id_permanently_rejected`], but stores the reason in `user_data_32`, because the source shard may request it
-    /// again.
+    /// Like [`Book::mark_id_permanently_rejected`], but stores the reason in `user_data_32`, because the source
+    /// shard may request it again.
     pub(crate) fn burn_leg_id(&mut self, id: TransferId, status: CreateTransferStatus) {
         self.burn_id_with_reason(id, u32::from(status.number()));
     }

@@ -39,8 +39,8 @@ pub enum PaymentStep {
     CarriesOver(Timestamp),
     /// The transfer is part of the reversal of this payment.
     TakesBack(TransferId),
-    /// The transfer fails every time and must not be retried. The next command, a pulse, marks its id as
-    /// used.
+    /// The transfer fails every time and must not be retried. The next command, a `Command::Pulse`, marks its id as
+    /// permanently rejected.
     GivenUp,
 }
 

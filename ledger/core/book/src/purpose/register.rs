@@ -53,8 +53,8 @@ pub struct AccountRestrictions {
     pub(crate) since: Timestamp,
 }
 
-/// The remainder of an ended rule that goes to an account on another shard once the cluster makes the
-/// payment.
+/// The balance that remained when a spending rule ended and is owed to an account on another shard. The cluster
+/// makes the payment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct RemainderPayment {
     pub(crate) from: AccountSlot,

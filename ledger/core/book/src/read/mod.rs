@@ -128,7 +128,8 @@ pub struct Position {
 }
 
 impl Book {
-    /// Returns the current loan portfolio. Reads every loan's record and folds those without a compact state.
+    /// Returns the current loan portfolio. Reads every loan's record and replays the events of those without a
+    /// compact state.
     pub fn portfolio(&self) -> Portfolio {
         self.add_microfinance_totals(self.loans.compute_portfolio(&self.accounts))
     }

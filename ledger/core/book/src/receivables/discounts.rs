@@ -5,13 +5,13 @@
 //! transfer per bank account. When the debtor pays, the account that bought the part is therefore back at
 //! zero.
 //!
-//! Discounts with the same two dates are merged into one line, so the cost of a day-end is proportional to
-//! the number of distinct date pairs among the parts held. When a part leaves, its line is removed and the
-//! proceeds above its carrying amount are recognised immediately: the rest of the discount, penalty interest,
-//! or a loss if it was sold for less.
+//! Discounts with the same two dates are merged into one entry, called a line, so the cost of a day-end is
+//! proportional to the number of distinct date pairs among the parts held. When a part leaves, its line is removed
+//! and the proceeds above its carrying amount are recognised immediately: the rest of the discount, penalty
+//! interest, or a loss if it was sold for less.
 //!
-//! **Invariant.** A holder's lines are those of the parts that it bought and still holds, according to the
-//! claims' assignments ([`Receivables::discounts_on_held_parts`]). **Limit.** A part bought by an account on a different
+//! **Invariant.** A holder's lines are those of the parts that it bought and still holds, according to the claims'
+//! assignments ([`Receivables::discounts_on_held_parts`]). **Limit.** A part bought by an account on a different
 //! shard from the debtor's earns nothing here, unless a split separated the two.
 
 mod register;
@@ -26,14 +26,14 @@ use std::collections::BTreeMap;
 /// The first day of a discount's accrual and the day by which it is fully earned.
 type AccrualPeriod = (i32, i32);
 
-/// Discounts in minor units.
+/// Discounts in minor units, by accrual period. Each entry is one line; see the module documentation.
 pub(crate) type DiscountsByAccrualPeriod = BTreeMap<AccrualPeriod, i128>;
 
 /// The discount income of one of the bank's accounts.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct EarnedDiscounts {
     pub(crate) lines: DiscountsByAccrualPeriod,
-    /// The part of the lines that is already posted to the general ledger.
+    /// The income from `lines` that is already posted to the general ledger.
     pub(crate) posted: i128,
     /// Other income that is earned but not posted yet.
     pub(crate) due: i128,

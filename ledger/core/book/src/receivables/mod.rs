@@ -9,9 +9,9 @@
 //! parties liable under recourse pay the holder and get the part back.
 //!
 //! **Invariants.** The parts of a claim add up to its unpaid amount
-//! ([`Receivables::violated_invariants`](register::Receivables::violated_invariants)). A reserved part cannot be assigned. History
-//! records who held which part and when: each operation as a record that moves no money, and each payment as
-//! a transfer with the claim's id in `user_data_128`.
+//! ([`Receivables::violated_invariants`](register::Receivables::violated_invariants)). A reserved part cannot be
+//! assigned. History records who held which part and when: each operation as a record that moves no money, and each
+//! payment as a transfer with the claim's id in `user_data_128`.
 //!
 //! **Limits.** A claim has at most [`PARTS_MAX`] parts at a time, totalling at most [`AMOUNT_MAX`] minor
 //! units. No part can be assigned after the due date.

@@ -53,7 +53,8 @@ pub enum ReceivableAction {
 pub struct LateTerms {
     /// The penalty interest paid to holders, in millionths per 360-day year.
     pub penalty_rate: u32,
-    /// The loan product under which the debtor then owes the bank's share. Zero means none.
+    /// The loan product under which the unpaid parts that the bank holds become a loan to the debtor. Zero means
+    /// none.
     pub product_id: ProductId,
 }
 

@@ -36,6 +36,7 @@ pub struct Receivables {
     pub(super) assignments_by_id: BTreeMap<u128, u32>,
     /// The claims that each account owes or has held a part of.
     pub(super) by_account: BTreeSet<(AccountId, u32)>,
+    /// The schedule of payments, as pairs of `wakes_on` and claim index.
     wakes: BTreeSet<(i32, u32)>,
     in_flight: BTreeSet<u32>,
     guarantor_indices: BTreeMap<(AccountId, u32), u32>,

@@ -1,8 +1,8 @@
 //! Retires settled claims with their assignments. See [`retirement`](crate::retirement).
 //!
 //! **Invariants.** The stored indexes have the ids and accounts of all claims and assignments below their table's
-//! `indexed` slot, and the indexes in memory have the rest. A retired claim has no parts and no wake date, and a
-//! retired assignment is not in flight.
+//! `indexed` slot, and the indexes in memory have the rest. A retired claim has no parts and no scheduled payment
+//! date, and a retired assignment is not in flight.
 
 #![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]
 

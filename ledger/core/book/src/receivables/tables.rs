@@ -6,10 +6,10 @@ use crate::quantity::{AccountId, LedgerCode};
 use fen_terms::named;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The wake date of a claim with nothing to pay at any day-end.
+/// The value of `wakes_on` for a claim that has no payment scheduled.
 pub(crate) const NO_WAKE_DAY: i32 = i32::MAX;
 
-/// The stored indexes of claims. Assignments have only the first.
+/// The positions of the two stored indexes of claims. Assignments have only the index by id.
 pub(super) const INDEX_BY_ID: usize = 0;
 pub(super) const INDEX_BY_ACCOUNT: usize = 1;
 
@@ -52,7 +52,7 @@ pub(crate) struct Claim {
     /// The amount that the debtor has not paid.
     pub(crate) outstanding: u128,
     pub(crate) debtor: AccountId,
-    /// The loan product under which the debtor owes the bank's unpaid share.
+    /// The loan product under which the unpaid parts that the bank holds become a loan to the debtor.
     pub(crate) product: u128,
     pub(crate) ledger: LedgerCode,
     pub(crate) due_on: i32,
@@ -119,8 +119,10 @@ pub(crate) struct Assignment {
     /// The index, plus one, of the claim's next assignment.
     pub(crate) next: u32,
     pub(crate) on: i32,
+    /// The number of a `Hand`.
     pub(crate) kind: u16,
-    /// [`FLAG_WITH_RECOURSE`], [`FLAG_PAYMENT_IN_FLIGHT`], [`FLAG_PAYMENT_REJECTED`], [`FLAG_BOUGHT_BY_BANK`], [`FLAG_VALUE_DATED`], [`FLAG_CANCELS_DISCOUNT`].
+    /// A bit set of [`FLAG_WITH_RECOURSE`], [`FLAG_PAYMENT_IN_FLIGHT`], [`FLAG_PAYMENT_REJECTED`],
+    /// [`FLAG_BOUGHT_BY_BANK`], [`FLAG_VALUE_DATED`], [`FLAG_CANCELS_DISCOUNT`].
     pub(crate) state: u16,
 }
 

@@ -1,9 +1,9 @@
 //! Builds a [`SlotIndex`] from many entries at once.
 //!
-//! Inserting them one by one would miss the CPU cache and mispredict a branch for most entries. Here, each entry is first
-//! appended to the partition of the table that contains its home bucket. Each partition is then rearranged while it is in the
-//! cache: counting the entries of each home bucket gives every position in advance. The table is the only large allocation,
-//! because the first use of memory takes longer than all of this.
+//! Inserting them one by one would miss the CPU cache and mispredict a branch for most entries. Here, each entry is
+//! first appended to the partition of the table that contains its home bucket. Each partition is then rearranged
+//! while it is in the cache: counting the entries of each home bucket gives every position in advance. The table is
+//! the only large allocation, because first touching newly allocated memory takes longer than all of this work.
 
 #![allow(
     clippy::arithmetic_side_effects,
@@ -65,7 +65,7 @@ pub(crate) struct BulkLoader {
     overflow: Vec<u64>,
 }
 
-/// The entries that arranging some partitions has not placed.
+/// The entries that were left out when partitions were arranged.
 #[derive(Default)]
 struct UnplacedEntries {
     repeated: Vec<u64>,
@@ -107,7 +107,8 @@ impl BulkLoader {
         }
     }
 
-    /// Returns the index, in which slots with the same hash keep their order. One without repeated hashes is shrunk if it got far fewer entries than expected.
+    /// Returns the index, in which slots with the same hash keep their order. With `RepeatedHashes::Return`, the
+    /// index is shrunk if it got far fewer entries than expected.
     pub(crate) fn finish(mut self, repeated_hashes: RepeatedHashes) -> LoadedIndex {
         let UnplacedEntries { repeated, spilled } = self.arrange_table(repeated_hashes);
         self.index.len = self.lens.iter().sum::<usize>() - repeated.len() - spilled.len();
@@ -190,7 +191,8 @@ fn arrange_partitions(
     unplaced
 }
 
-/// Moves the entries of one partition whose hash an earlier one has. `seen` is a bitmap that is all zeros between calls.
+/// Moves each entry of one partition that repeats an earlier entry's hash to `repeated`. `seen` is a bitmap that is
+/// all zeros between calls.
 fn move_repeated_hashes(entries: &mut Vec<u64>, seen: &mut Vec<u64>, repeated: &mut Vec<u64>) {
     seen.resize((1 << LOW_HASH_BITS) / 64, 0);
     let word = |entry: u64| usize::try_from(entry_hash(entry) % (1 << LOW_HASH_BITS) / 64).unwrap_or(0);

@@ -1,8 +1,8 @@
 //! Brings an index that was stored earlier up to date with the entries that it must have now.
 //!
-//! Slots are compared in ranges, by a checksum that does not depend on the order of the entries. The entries of a range whose
-//! checksums differ are replaced. **The result therefore has the required entries whatever the stored index contained**, and a
-//! stale or foreign one only takes longer.
+//! Slots are compared in ranges, by a checksum that does not depend on the order of the entries. The entries of a
+//! range whose checksums differ are replaced. **The result therefore has the required entries whatever the stored
+//! index contained**, and a stale index, or one from another ledger, only takes longer to update.
 
 use super::bulk::{BulkLoader, LoadedIndex, RepeatedHashes};
 use super::{SlotIndex, entry_hash, entry_slot, folded_multiply, pack_entry};

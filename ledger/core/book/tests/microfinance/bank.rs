@@ -92,7 +92,7 @@ impl Bank {
         self.apply(&Command::CreateAccounts(&[account]));
     }
 
-    /// Applies a command with no spare timestamp.
+    /// Applies a command at the earliest possible timestamp, so that it has no unused timestamps.
     pub(super) fn apply(&mut self, command: &Command<'_>) -> Reply {
         let timestamp = self.book.clock().get() + u64::try_from(self.book.timestamp_count(command)).unwrap();
         self.book.apply(command, Timestamp::new(timestamp), &Prefetch::empty())

@@ -57,7 +57,8 @@ fn views_agree_with_ledger(bank: &Bank, loans: &[TakingsLoanSummary]) {
     assert_eq!(shown, roles.map(|role| bank.control_account_balance(role)), "L1: {loans:?}");
 }
 
-/// Only a reversal takes a repayment back, so a settled loan stays settled, and only time creates arrears.
+/// Checks that only a reversal undoes a repayment, so that a settled loan stays settled, and that only the passage
+/// of time creates arrears.
 fn past_is_fixed(before: &TakingsLoanSummary, after: &TakingsLoanSummary, step: StepKind) {
     if step != StepKind::Reversal {
         assert!(after.owed <= before.owed, "L1: {before:?} became {after:?}");

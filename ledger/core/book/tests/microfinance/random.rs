@@ -67,7 +67,7 @@ impl VendorSimulation {
         usize::try_from(self.below(i128::try_from(count).unwrap())).unwrap()
     }
 
-    /// Disburses a loan with a guarantor, unless the vendor owes one.
+    /// Disburses a loan with a guarantor, unless the vendor still owes on a loan.
     fn lend(&mut self, index: usize) {
         let amount = 100_000 + self.below(400_000);
         let terms = TakingsTerms {

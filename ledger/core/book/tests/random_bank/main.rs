@@ -23,7 +23,7 @@ use fen_book::{
 use fen_terms::Day;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// Number of scenarios per run, unless the `DEFAULT_SCENARIOS` environment variable overrides it.
+/// Number of scenarios per run, unless the `STORIES` environment variable overrides it.
 const DEFAULT_SCENARIOS: u64 = 60;
 const COMMANDS_PER_SCENARIO: usize = 120;
 

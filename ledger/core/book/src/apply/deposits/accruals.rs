@@ -100,7 +100,8 @@ impl Book {
                 &earned,
                 &Accruing { terms: group_terms_cache.get(key) }.shares(current, today),
             );
-            // These balances exclude amounts whose value date is the day that is starting.
+            // These balances exclude amounts whose value date is the day that is starting. If the deposit has
+            // changed for that day, mark it so that the next day-end updates its totals.
             if self.behaviour().accrues_future_dated_balances()
                 && self.deposits.record(index).since >= next_day.number()
             {

@@ -42,7 +42,7 @@ impl DepositAmountsToPost {
         self.interest.saturating_add(self.on_overdraft)
     }
 
-    /// Returns the sum of both.
+    /// Returns the field-by-field sum of `self` and `other`.
     pub(super) fn plus(self, other: Self) -> Self {
         Self {
             interest: self.interest.saturating_add(other.interest),
@@ -53,7 +53,8 @@ impl DepositAmountsToPost {
         }
     }
 
-    /// Sums the lines and subtracts the amounts already posted.
+    /// Sums the calculated postings by kind, and subtracts the interest and tax that `record` shows as already
+    /// posted.
     fn from_postings(lines: &[InterestPosting], record: &DepositRecord) -> Self {
         let sum = |kind: PostingKind| {
             let lines = lines.iter().filter(|line| line.what == kind);
@@ -156,8 +157,8 @@ impl Book {
         }
     }
 
-    /// Returns the amounts of these lines that are still due. Each is posted once, regardless of later
-    /// postings.
+    /// Returns the amounts of the calculated postings in `lines` that have not been posted yet. Each is posted
+    /// once, regardless of later postings.
     fn amounts_due(&self, index: u32, lines: &[InterestPosting]) -> DepositAmountsToPost {
         let due = DepositAmountsToPost::from_postings(lines, self.deposits.record(index));
         if !self.behaviour().charges_early_withdrawal_penalty_once() {

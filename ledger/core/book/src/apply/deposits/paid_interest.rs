@@ -15,8 +15,9 @@ impl Book {
         holder_balance(account).saturating_sub(self.deposits.details.future_valued_amount(index))
     }
 
-    /// Starts tracking paid interest by day if withdrawals take it first; for a term deposit, only once there
-    /// is some. `opening` is the balance at the start of today.
+    /// Starts tracking a deposit's paid interest by day, if withdrawals are taken from that interest first. For a
+    /// term deposit, tracking starts only once it has such interest. `opening` is the balance at the start of
+    /// today.
     pub(super) fn track_paid_interest(&mut self, index: u32, opening: i128) {
         if !self.behaviour().tracks_paid_interest_by_day() {
             return;
@@ -76,9 +77,10 @@ impl Book {
         }
     }
 
-    /// Applies a value date change to paid interest that is withdrawn first. The additional interest in
-    /// `posted`, which is already posted, counts from its own dates. Returns the change in the
-    /// interest-earning balance from each day on. The closing balances of past days are not changed here.
+    /// Applies a value date change to a deposit whose withdrawals are taken from paid interest first. `posted`
+    /// lists the interest corrections that were just posted, each with the day from which it counts. Returns the
+    /// change in the interest-earning balance from each day on. The closing balances of past days are not changed
+    /// here.
     pub(super) fn correct_paid_interest(
         &mut self,
         index: u32,

@@ -231,8 +231,8 @@ impl Book {
         true
     }
 
-    /// Returns the first day whose balance is needed by the period that starts on the given day. A half month
-    /// uses the previous day's balance.
+    /// Returns the first day whose balance is needed by the period that starts on the given day. Under the
+    /// half-month balance rule, that is the day before the period starts.
     fn first_balance_day_needed(&self, version: u32, period_start: Day) -> Day {
         let uses_previous_day =
             self.deposits.product_version_at(version).terms.balance == BalanceRule::HalfMonths;
@@ -321,7 +321,8 @@ impl Book {
         UnpostedInterestPeriod { version: newest.map_or(version, |(newest, _)| newest), ..remainder }
     }
 
-    /// Returns the [`FLAG_MONTH_CHARGED`] flag if the fee for the month of a deposit's last day has been charged.
+    /// Returns [`FLAG_MONTH_CHARGED`] if the fee for the month of a deposit's last day has been charged, and zero
+    /// otherwise.
     pub(super) fn month_charged_flag_at_close(&self, index: u32, today: Day) -> u32 {
         let record = self.deposits.record(index);
         let opened_on = day_from_number(record.opened_on);
@@ -336,8 +337,8 @@ impl Book {
         }
     }
 
-    /// Returns the flag that shows whether a previous product already charged the account for the month in
-    /// which it becomes a deposit again.
+    /// Returns `FLAG_MONTH_CHARGED` if the account's previous deposit was already charged the fee for the month in
+    /// which the new deposit opens, and zero otherwise.
     pub(super) fn month_charged_flag_at_reopening(&self, slot: crate::quantity::AccountSlot, on: Day) -> u32 {
         let before = self
             .deposits

@@ -9,12 +9,12 @@
 //!
 //! The value date of a transfer posted by the ledger itself is set by the terms and cannot be changed.
 //!
-//! **Invariants.** Setting a value date is idempotent, and setting a different date replaces the earlier one.
-//! If interest has already been posted for some of the affected days, the difference is posted immediately.
-//! The difference depends on past balances that the book no longer holds, so the caller calculates it from
-//! the account's history. Without that, it can be calculated here only if one rate applies to every balance,
-//! so that each amount can be treated separately, apart from the retained overdrawn days.
-//! Term deposits retain all of their daily balances, so their
+//! **Invariants.** Setting a value date is idempotent, and setting a different date replaces the earlier one. If
+//! interest has already been posted for some of the affected days, the difference is posted immediately. The
+//! difference depends on past balances that the book no longer holds, so the caller calculates it from the
+//! account's history. If the caller supplies none, the book can calculate the difference only if one rate applies
+//! to every balance. The interest on the moved amount is then independent of the rest of the balance, except on
+//! overdrawn days, whose balances are retained. Term deposits retain all of their daily balances, so their
 //! correction is exact under any terms and is included in the next posting.
 
 use super::interest::DepositAmountsToPost;
@@ -50,7 +50,7 @@ fn has_linear_interest(terms: &DepositTerms) -> bool {
 /// A change of value date: the transfer's effect on a deposit, its current value date and its new one.
 struct ValueDateMove {
     deposit_index: u32,
-    /// The transfer's id. For a reversal, the id of the reversed payment and `true`.
+    /// The transfer's id and `false`, or, for a reversal, the id of the reversed payment and `true`.
     payment: (u128, bool),
     amount: i128,
     from: Day,
@@ -79,7 +79,8 @@ impl Book {
         transfer_id: TransferId,
         prefetch: &Prefetch,
     ) -> Option<(i128, Transfer)> {
-        // If payer and payee are on different shards, the account is moved by one step of the payment.
+        // If payer and payee are on different shards, the record that changed this account's balance may be one of
+        // the payment's steps, which have their own ids.
         let finds_steps = self.behaviour().value_dates_cross_shard_payments();
         let steps = if finds_steps { &POSTING_STEPS[..] } else { &[] };
         let voids = if finds_steps { TransferFlags::VOID_PENDING_TRANSFER } else { TransferFlags::NONE };

@@ -1,4 +1,5 @@
-//! Calls guarantees and groups, and undoes a call whose repayment is reversed.
+//! Calls guarantees and groups, that is, collects a loan's overdue amount from a guarantor or from the members of a
+//! joint-liability group. Also undoes a call whose repayment is reversed.
 //!
 //! A party on another shard pays through the product's clearing account, a moment after the call. Until then, the
 //! amount cannot be called again.
@@ -153,7 +154,8 @@ impl Book {
         if link.role == PartyRole::Member {
             security.group_called += amount;
         } else if let Some(guarantee) = security.guarantees.get_mut(&link.party) {
-            // The bounds matter only if the guarantee was released and given again in between.
+            // Clamping to the guaranteed amount matters only if the guarantee was released and given again between
+            // a payment and its reversal.
             guarantee.called = (guarantee.called + amount).or_zero().min(guarantee.amount);
             guarantee.liability = (liability - amount).or_zero().min(guarantee.amount - guarantee.called);
             guarantee.debt = debt;

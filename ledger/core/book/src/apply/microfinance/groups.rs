@@ -74,7 +74,8 @@ impl Book {
         let JointLiabilityGroup { members: previous, mut loans } =
             state.groups.remove(&leader).unwrap_or_default();
         if previous.iter().any(|member| !members.contains(member)) {
-            // A repaid loan can be owed again after a reversal, but not by members who have changed since.
+            // A repaid loan can be owed again after a reversal. Its group's membership has now changed, so the
+            // group no longer secures it.
             for id in loans.difference(&owed) {
                 if let Some(security) = state.secured.get_mut(id) {
                     security.group = None;

@@ -25,7 +25,7 @@ pub(super) struct SecuredLoanSummary {
     pub(super) account_id: AccountId,
     pub(super) product_id: ProductId,
     pub(super) ledger: LedgerCode,
-    /// The amount in proportion to which guarantees are released. A write-off does not reduce it.
+    /// The borrower's debt. Guarantees are released in proportion as it falls. A write-off does not reduce it.
     pub(super) debt: Money,
     /// The principal on the balance sheet.
     pub(super) principal: Money,

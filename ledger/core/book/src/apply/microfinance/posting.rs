@@ -26,7 +26,7 @@ pub(super) struct PostingDetails {
     pub(super) code: u16,
     /// The day as of which the loan is evaluated.
     pub(super) day: Day,
-    /// The timestamp before that of the first transfer.
+    /// The timestamp that immediately precedes the posting's first transfer.
     pub(super) after: Timestamp,
 }
 
@@ -39,8 +39,8 @@ impl Book {
             .all(|total| total.get() < SAFE_TOTAL_MAX)
     }
 
-    /// Returns the balance that is neither reserved nor held, if `released` of the holds is not counted. An
-    /// overdraft is not included, and a closed account has none.
+    /// Returns the balance that is neither reserved nor held, treating the amount `released` as no longer held. The
+    /// overdraft limit is not included, and a closed account has no free funds.
     pub(super) fn free_funds(&self, slot: AccountSlot, released: Money) -> Money {
         let account = self.accounts.get(slot);
         if account.flags.contains(AccountFlags::CLOSED) || !self.has_safe_totals(slot) {
@@ -61,7 +61,7 @@ impl Book {
         details: PostingDetails,
     ) -> Timestamp {
         let versions = self.loans.products.get_mut(&product_id).expect("a loan's product is in the catalog");
-        // The audit of the loan register allows for this part of the control accounts.
+        // Add the change to `settled`, so that the audit of the loan register expects it in the control accounts.
         versions.settled.add(change);
         let ledger = versions.current().ledger;
         let mut buffer = core::mem::take(&mut self.leg_buffer);

@@ -9,8 +9,8 @@
 //! The refund comes first because the reversal needs its funds. A book without takings loans runs its transfers
 //! as if this module did not exist. In any other, a transfer between other accounts costs two bit tests.
 //!
-//! **Invariant.** Later members of a linked chain are planned against a balance that is never above the one
-//! that posting leaves, so a chain cannot spend the share of its own sale.
+//! **Invariant.** Later members of a linked chain are planned against a balance that never exceeds the actual
+//! balance after posting, so a chain cannot spend the part of a sale that repays a loan.
 
 use super::posting::{PostingDetails, SAFE_TOTAL_MAX};
 use crate::bank_ids::Originator;
@@ -213,14 +213,16 @@ impl Book {
         };
         let loan = self.microfinance.loan((slot, index));
         let amount = loan.share_of_credit(sale).min(loan.amount_owed());
-        // Such a sale is reversed under the id of its post, which only the payer's shard knows.
+        // A sale that was reserved on another shard and posted later is reversed under the id of its post, which
+        // only the payer's shard knows.
         let is_unidentified =
             is_clearing(sale.debit_account_id) && sale.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
         let paid_on = (!is_unidentified).then(|| self.loans.today());
         self.post_sale_share(slot, SaleReversalRefund { loan: index, amount, paid_on }, sale.timestamp);
     }
 
-    /// Posts a share of a sale, described by the refund that would reverse it.
+    /// Posts the share of a sale that repays a loan. `share` holds the loan, amount and day in the form of the
+    /// refund that would reverse this repayment.
     fn post_sale_share(&mut self, slot: AccountSlot, share: SaleReversalRefund, after: Timestamp) {
         let (amount, day) = (share.amount, self.loans.today());
         if !amount.is_positive() || !self.has_safe_totals(slot) {

@@ -58,7 +58,8 @@ impl Book {
             let liability = guarantee.liability_for(debt);
             changes.push((*guarantor, liability - core::mem::replace(&mut guarantee.held, liability)));
         }
-        // The other loans that an item secures share its value with this one.
+        // Loans that are secured by the same item of collateral share its value, so their cover changes when this
+        // loan is repaid or becomes owed again.
         let items = security.pledges.keys().copied().filter(|_| was_owed != debt.is_positive());
         let items: Vec<CollateralKey> = items.collect();
         let links = security.links(id);
@@ -78,7 +79,8 @@ impl Book {
         self.loans.today().plus_days(1).unwrap_or(Day::MAX)
     }
 
-    /// Has day-end recalculate the provision relief of a loan, if it is secured, at the start of a day.
+    /// Schedules the recalculation of a loan's provision relief for the day-end that starts `day`. Does nothing if
+    /// the loan is not secured.
     #[inline]
     pub(crate) fn schedule_provision_relief(&mut self, id: LoanId, day: Day) {
         if self.microfinance.secured.contains_key(&id) {

@@ -280,8 +280,8 @@ impl Book {
             .min(u128::try_from(free).unwrap_or(0).saturating_sub(self.dues_in_flight_from(claim.debtor)))
     }
 
-    /// Returns the maximum amount by which an account can be debited. For an account on another shard, the
-    /// full amount is requested.
+    /// Returns the maximum amount by which an account can be debited. For an account on another shard, returns
+    /// `u128::MAX`, so that the full amount due is requested.
     fn collectable_amount_max(&self, account: AccountId) -> u128 {
         let capacity = |slot| self.debit_amount_max(slot).saturating_sub(self.dues_in_flight_from(account));
         self.accounts.slot_of(account).map_or(u128::MAX, capacity)

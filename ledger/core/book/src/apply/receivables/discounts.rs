@@ -12,11 +12,11 @@ use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
 use fen_terms::Day;
 
-/// A role number that no control account uses.
+/// The low byte of an accrued discount account's id. No control account uses this role number.
 const ACCRUED_DISCOUNT_ROLE: u128 = 0xf9;
 
-/// Returns the account that accrues discounts in place of holders with this code on other shards. It has the
-/// same code, so that the general ledger is that of a single shard.
+/// Returns the local account that accrues discounts in place of the bank's accounts with this code that are on
+/// other shards. It has the same code, so that the general ledger shows the same totals as with a single shard.
 fn accrued_discount_account(ledger: LedgerCode, code: Code) -> AccountId {
     AccountId::new(
         LOW_64_BITS_MASK << 64

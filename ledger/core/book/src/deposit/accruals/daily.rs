@@ -24,8 +24,8 @@ impl TermsCache<'_> {
 }
 
 impl Deposits {
-    /// Returns the deposit's aggregation group. Savings accounts follow their product, while certificates
-    /// keep their version.
+    /// Returns the deposit's accrual group, identified by a product version index. All savings accounts of a
+    /// product share one group, while term deposits are grouped by their own version.
     pub(crate) fn accrual_group_of(&self, index: u32) -> u32 {
         let version = self.record(index).version;
         let product = self.product_version_at(version);

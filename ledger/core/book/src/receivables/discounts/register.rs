@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// A part of a claim held by one account.
 pub(super) struct PurchasedClaimPart {
-    /// The id of the assignment that brought it.
+    /// The id of the assignment by which the account acquired the part.
     id: u128,
     from: i32,
     amount: u128,
@@ -161,7 +161,7 @@ impl Receivables {
     }
 }
 
-/// If an assignment reverses a sale, makes the part of that sale the first to leave.
+/// If an assignment reverses a sale, moves the part bought in that sale to the front, so that it is removed first.
 fn move_reversed_to_front(held: &mut VecDeque<PurchasedClaimPart>, assignment: &Assignment) {
     let is_reversed = |part: &PurchasedClaimPart| {
         assignment.has_state_flag(FLAG_CANCELS_DISCOUNT)

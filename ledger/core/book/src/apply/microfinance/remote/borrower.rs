@@ -23,14 +23,15 @@ impl Book {
     /// Sends the next request to a party on another shard, if anything has changed since the last one.
     pub(in crate::apply::microfinance) fn sync_remote_link(&mut self, link: SecurityLink) {
         if !self.is_local_account(link.party) {
-            // A party that a split has separated from the borrower has a hold, but has had no request.
+            // After a split moves a party away from the borrower, the party's hold already exists but no request
+            // was ever sent. Send the first one even if nothing has changed.
             let is_new = link.role != PartyRole::Member
                 && self.microfinance.remote.link_state(&link).request.sequence == 0;
             self.queue_link_request(link, is_new);
         }
     }
 
-    /// Has a party on another shard pay an amount.
+    /// Requests a payment of `amount` from a party on another shard.
     pub(in crate::apply::microfinance) fn call_remote_party(&mut self, link: SecurityLink, amount: Money) {
         self.microfinance.remote.links.entry(link).or_default().called += amount;
         self.sync_remote_link(link);
@@ -62,7 +63,8 @@ impl Book {
         if report.sequence < state.request.sequence {
             return;
         }
-        // The party is ahead if this shard was restored to an earlier point. It has then ignored the request.
+        // The party's sequence number is higher if this shard was restored to an earlier point. The party has then
+        // ignored the request, so a new one must be sent.
         let is_party_ahead = report.sequence > state.request.sequence;
         state.request.sequence = report.sequence;
         let has_cover_changed = state.available.replace(report.available) != Some(report.available);
@@ -78,7 +80,8 @@ impl Book {
                 // If the loan rejects the payment, it is refunded in the same way.
                 let _rejection = self.repay_from_party(&loan, (link, amount), context);
             }
-            // Only now, so that the repayment causes one request instead of several.
+            // Mark the request as acknowledged only after the repayment, so that the repayment causes one new
+            // request instead of several.
             self.microfinance.remote.unacknowledged.remove(&link);
         }
         if has_cover_changed {

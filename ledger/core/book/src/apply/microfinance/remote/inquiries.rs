@@ -67,7 +67,8 @@ impl Book {
         self.link_amounts(&link).is_none().then(|| vec![(party, Payload::Inquiry(link, amount))])
     }
 
-    /// Request number 0 is never applied, so its report only states the funds that a call can collect.
+    /// Returns the inquiries for the funds that a call can collect from each party. Each is a request with sequence
+    /// number 0, which the party never applies and only responds to with a report.
     fn funds_inquiries(
         &self,
         ids: (AccountId, LoanId),

@@ -11,8 +11,8 @@ use crate::microfinance::remote::{
 use crate::quantity::{AccountSlot, Timestamp};
 
 impl Book {
-    /// Returns the last request that was applied for a link. Before the first, that is the state at the split
-    /// that moved the loan away, if there was one.
+    /// Returns the last request that was applied for a link. If there is none yet, returns the state that a shard
+    /// split left here when it moved the loan away, or an empty request.
     fn last_applied_request(&self, link: &SecurityLink) -> SecurityLinkRequest {
         if let Some(commitment) = self.microfinance.remote.commitments.get(&link.commitment_key()) {
             return commitment.applied;
