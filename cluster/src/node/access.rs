@@ -49,7 +49,7 @@ pub(crate) struct NodeAccess {
     node: u64,
     issuer: Option<keys::RefreshingTokenIssuer>,
     audit: Option<AuditLog>,
-    /// Limits the reports of would-be rejections to one a minute.
+    /// Limits each repeated report of a rejection, in the log or the console's event list, to one a minute.
     repeats: LogRateLimiter,
     /// The users with a daily limit, and their totals as last seen by this node.
     daily_totals: Mutex<HashMap<Principal, DailyTotalsLock>>,
@@ -96,7 +96,7 @@ impl NodeAccess {
         }
     }
 
-    /// Audits a console login with a link.
+    /// Records in the audit log that a user logged in to the console with a login link.
     pub(crate) fn audit_login(&self, login: &fen_console::Login) {
         let (Some(audit), Some(principal)) = (&self.audit, &login.who) else { return };
         let certificate =
@@ -131,8 +131,8 @@ impl NodeAccess {
         }
     }
 
-    /// Returns a rejection for the console's event list. The same rejection is reported at most once a
-    /// minute.
+    /// Returns the reason why the caller's request was rejected, for the console's event list. The same reason is
+    /// returned at most once a minute.
     pub(crate) fn rejection_event(&self, caller: &Caller) -> Option<String> {
         let reason =
             Some(caller.lock_audit_details().rejection_reason.clone()).filter(|reason| !reason.is_empty())?;
@@ -250,7 +250,8 @@ pub(crate) fn known_grants_version(directory: &Directory) -> Option<u32> {
     (directory.behaviour >= LEAVING_SINCE).then(|| directory.access.grants_version())
 }
 
-/// Also records a rejection by a shard of a call that the gateway had admitted.
+/// Records an access rejection in the current caller's audit details. This also covers a call that the gateway
+/// admitted and a shard then rejected.
 pub(crate) fn record_rejection(error: &ServeError) {
     if let (
         ServeError::Forbidden(reason)
@@ -301,8 +302,8 @@ pub(crate) fn attach_requester_to_change<'a>(
     }
 }
 
-/// Authorises a peer's caller again if this node has newer grants, so that a revoked role is revoked on every
-/// path.
+/// Authorises the caller of a peer's request again if this node has newer grants than the peer, so that a
+/// revocation applies whichever node received the request.
 pub(crate) fn reauthorise_peer_caller(
     directory: &Directory,
     behalf: &CallerContext,

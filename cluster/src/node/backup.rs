@@ -151,7 +151,7 @@ impl BackupDirectory {
         Self { keys: keys.map(Arc::new), ..self }
     }
 
-    /// Returns a file's name, to which its encryption is bound.
+    /// Returns a file's name. Encryption binds a file's contents to this name.
     fn name(path: &Path) -> String {
         path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default()
     }
@@ -238,8 +238,9 @@ impl BackupDirectory {
         self.path.join("segments").join(name)
     }
 
-    /// Stores bytes under their hash. These files are re-encrypted with a newer key only when all others are,
-    /// and last, so keys that decrypt the cluster directory can decrypt the whole backup.
+    /// Stores the cluster directory or a snapshot's contents list under its hash. These files are re-encrypted with
+    /// a newer key only when all other files are, and after them. Keys that decrypt the cluster directory can
+    /// therefore decrypt the whole backup.
     fn store_by_hash(&self, bytes: &[u8], scope: VerificationScope) -> Result<String, BackupError> {
         let hash = sha256_hex(bytes);
         let path = self.contents_list_path(&hash);

@@ -107,7 +107,7 @@ async fn step_down_if_skewed<M: StateMachine>(
     group.set_election_enabled(!is_skewed);
     if is_skewed && status.is_leader {
         let offsets = clocks.peer_offsets_ms();
-        // The voters that are far from this node are the ones that agree with each other.
+        // This node's clock is the skewed one, so a voter with a large offset from it belongs to the majority.
         let has_correct_clock =
             |node: &NodeId| offsets.get(&node.0).is_some_and(|ms| ms.abs() > SKEW_MAX_NS / 1_000_000);
         let voters =

@@ -22,7 +22,7 @@ use tokio::time::Instant;
 /// Timeout for all nodes to apply a revocation. Nodes check for revoked certificates every two seconds.
 const REVOCATION_TIMEOUT: Duration = Duration::from_secs(7);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
-/// How long a page waits for another node's console to respond.
+/// How long a console page waits for another node's console to respond.
 const PEER_CONSOLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A request from one console to another, encoded as JSON.

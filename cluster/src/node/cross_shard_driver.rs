@@ -60,17 +60,17 @@ pub(crate) struct CrossShardDriver {
 #[derive(Default)]
 struct TermWork {
     term: u64,
-    /// The sequence number up to which the table has been scanned.
+    /// The sequence number up to which the table of open transfers has been scanned.
     cursor: u64,
     scanned_at: Option<Instant>,
-    /// The last shard that this one finished a split with, or abandoned one with.
+    /// The highest-numbered shard with which this one has completed or abandoned a split, as of the last scan.
     parted_from: u32,
     streams: CrossShardStreams,
     /// The earliest start of the next round.
     paused_until: Option<Instant>,
     /// Responses that are not in this shard's log yet.
     unrecorded: TargetShardResponses,
-    /// The time at which they stop waiting for the rest of their round.
+    /// The time at which `unrecorded` is written to the log, even if responses of the same round are outstanding.
     record_at: Option<Instant>,
     is_recording: bool,
     tasks: JoinSet<DriverTaskResult>,
@@ -115,7 +115,8 @@ impl CrossShardDriver {
         }
     }
 
-    /// Waits until a task completes, responses or the next round are due, or there are new transfers for it.
+    /// Waits until a task completes, it is time to record responses or to start the next round, or, outside a
+    /// pause, a transfer becomes ready for its next step.
     async fn wait(&mut self) {
         let paused_until = self.work.paused_until;
         let next_round = paused_until.unwrap_or_else(|| Instant::now() + CROSS_SHARD_POLL_INTERVAL);

@@ -63,7 +63,7 @@ pub(crate) struct NodeCustomers {
     keys_dir: PathBuf,
     /// Loaded on first use, and again after an error.
     keys: Arc<Mutex<Option<KeyRing>>>,
-    /// Wakes the key sync.
+    /// Wakes the task that synchronises the keys (`key_sync.rs`).
     keys_changed: Notify,
     local_file: Arc<LocalCustomerFile>,
     /// This site's log archive, if it has one.

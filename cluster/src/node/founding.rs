@@ -25,7 +25,7 @@ impl NodeContext {
         (shards, replicas): (u32, u32),
         deadline: Instant,
     ) -> Result<(), ServeError> {
-        // Half of the time is left for the entries.
+        // Wait for the nodes for at most half of the remaining time. The rest is for committing the log entries.
         let now = Instant::now();
         let wait_deadline = now + BOOTSTRAP_TIMEOUT.min(deadline.saturating_duration_since(now) / 2);
         let probes = nodes
@@ -39,7 +39,8 @@ impl NodeContext {
         self.router
             .submit_directory_change(&DirectoryChange::Found { nodes, shards, replicas }, deadline)
             .await?;
-        // The upgrade queries the nodes in this node's copy, which lags if another node has become the leader.
+        // The upgrade queries the nodes listed in this node's copy of the directory, which lags if another node has
+        // become the leader.
         self.router.read_latest_directory(deadline).await?;
         if let Err(error) = self.activate_behaviour_version(None, deadline).await {
             tracing::warn!(fault = %error, "the cluster starts on the first behaviour version: run fen cluster upgrade");

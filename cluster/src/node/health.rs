@@ -96,7 +96,8 @@ impl NodeContext {
         self.health_with_findings().await.0
     }
 
-    /// Like [`Self::probe_health`], and also returns the entries of `refusals` and `refused` with their codes.
+    /// Like [`Self::probe_health`], and also returns the reply's `refusals` (peers that reject this node) and
+    /// `refused` (peers that this node rejects) as findings with codes.
     pub(crate) async fn health_with_findings(&self) -> (wire::HealthReply, Vec<Finding>) {
         let groups = {
             // Concurrent callers wait for the lock and get the same result.
@@ -144,8 +145,9 @@ impl NodeContext {
     /// Returns why this node does not take part in its groups: peers that reject it, and stopped replicas.
     fn exclusion_findings(&self) -> Vec<Finding> {
         let directory = self.router.directory();
-        // Ignore rejections from nodes of other clusters, which may have been probed for joining. A node that
-        // has lost its disk knows no nodes, or has been initialised again.
+        // Ignore rejections from nodes of other clusters, which may have been probed for joining. Keep those that
+        // indicate a lost disk: this node then has no cluster directory, or the peer reports a different data
+        // directory.
         let rejections = self.router.rejections_by_peers().into_iter().filter(|(node, reason)| {
             !directory.is_initialised()
                 || directory.nodes.contains_key(node)

@@ -38,7 +38,8 @@ pub(crate) struct DataDirectoryIdentity {
     file: Arc<dyn File>,
     /// The identity of this start of the node.
     pub(crate) instance: Incarnation,
-    /// The number of this start of the directory. Zero if it could not be recorded because the disk was full.
+    /// The sequence number of this start of the node on this data directory. Zero if it could not be recorded
+    /// because the disk was full.
     pub(crate) start_number: u64,
     /// The random id of each start, newest first.
     pub(crate) starts: Vec<u64>,

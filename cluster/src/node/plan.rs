@@ -21,7 +21,7 @@ pub(crate) struct ReconcilerPlan {
 #[derive(Clone, Default)]
 pub(crate) struct BalancerView {
     pub(crate) placement: ClusterPlacement,
-    /// The reason why it holds back moves, if it does.
+    /// The reason why the balancer is postponing moves, if it is.
     pub(crate) waiting: Option<String>,
 }
 
@@ -42,7 +42,7 @@ impl ReconcilerPlan {
 }
 
 impl BalancerView {
-    /// Returns the placement, and the moves of a run that an operator requests now.
+    /// Returns the current placement, and the moves that a rebalance would make if an operator requested one now.
     pub(crate) fn into_rebalance_plan(self, is_automatic: bool) -> wire::RebalancePlan {
         let Self { mut placement, waiting } = self;
         let (replicas, leaders) = (placement.replica_counts(), placement.leader_counts());

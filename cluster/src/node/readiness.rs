@@ -1,7 +1,7 @@
 //! Decides whether this node should receive traffic, and whether a rolling update may proceed to the next node.
 //!
-//! Readiness reflects the node's own state. A shard that has lost its quorum makes no node unready as long as another shard works:
-//! otherwise a load balancer would turn the failure of one shard into an outage of all.
+//! Readiness reflects the node's own state. A shard that has lost its quorum makes no node unready as long as
+//! another shard works: otherwise a load balancer would turn the failure of one shard into an outage of all.
 
 use super::NodeContext;
 use super::router::ShardRouter;
@@ -22,7 +22,7 @@ pub(crate) async fn not_ready_reasons(context: &NodeContext) -> Vec<String> {
     } else if !directory.nodes.contains_key(&node) {
         reasons.push("this node was removed from the cluster: stop it".to_owned());
     } else if directory.leaving.contains(&node) {
-        // A removed node stops receiving the directory's log before the entry that retires it.
+        // A removed node stops receiving the directory's log before the entry that completes its removal.
         reasons.push("this node is leaving the cluster, or has left it".to_owned());
     }
     reasons.extend(context.router.site_fence().map(|fence| fence.rejection_message()));

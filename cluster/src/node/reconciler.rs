@@ -302,8 +302,9 @@ impl ReconcilerRound<'_> {
         }
     }
 
-    /// Registers the directory's products in a shard's catalog, in order. The count is recorded after each
-    /// one, so only the last can be sent twice, and the book recognises it as the current version.
+    /// Registers the directory's products in a shard's catalog, in order. The number of registered products is
+    /// recorded in the directory after each one. Only the last product can therefore be sent twice, and the book
+    /// recognises it as the current version.
     async fn register_products(&mut self, shard: &ShardEntry) {
         for (index, product) in self.directory.products.iter().enumerate().skip(shard.shelved) {
             let Ok(command) = HEXLOWER.decode(product.command.as_bytes()) else {

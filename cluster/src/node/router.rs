@@ -72,7 +72,7 @@ pub struct ShardRouter {
     pub(crate) texts: Arc<OnceLock<RemittanceTextStore>>,
     /// The commands on which this node's shard replicas fail.
     failures: FailureRegistry,
-    /// This node's view of the other site.
+    /// This node's two-site state: the fence, replication errors and the standbys' progress.
     sites: Arc<SiteState>,
     slow_shards: gather::RecentShardOutages,
     backfill: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
@@ -255,7 +255,8 @@ impl ShardRouter {
         let mut attempt = 0_usize;
         if hint.is_none() && matches!(request, PeerRequest::Submit(_)) && self.check_writable(request).is_ok()
         {
-            // This replaces the first attempt, in which a follower would queue and pack the command only to redirect it.
+            // Start with the leader. Otherwise the first attempt would go to the local follower, which would queue
+            // and pack the command only to redirect it.
             hint = self.remote_leader_of_local_replica(group);
             attempt = usize::from(hint.is_some());
         }

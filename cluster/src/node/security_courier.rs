@@ -1,11 +1,11 @@
-//! Delivers the messages with which shards keep guarantees, pledges and groups in step.
+//! Delivers the messages that keep loan security (guarantees, pledges and groups) consistent across shards.
 //!
 //! Each book has an outbox, which it empties when the replies arrive. A gateway delivers the messages that its
 //! client's operation caused. Each shard's leader delivers all others: those that repayments and day-end cause,
 //! and those that a gateway left behind.
 //!
-//! **Invariant.** The courier has no state, and books ignore repeated and outdated messages. Any number of nodes
-//! can therefore deliver the same message, and any of them can stop at any point.
+//! **Invariant.** The delivery task has no state, and books ignore repeated and outdated messages. Any number of
+//! nodes can therefore deliver the same message, and any of them can stop at any point.
 
 use super::router::ShardRouter;
 use crate::entry_batch::PackedCommand;
@@ -27,7 +27,7 @@ use tokio::time::Instant;
 
 /// How often a leader checks its shard's outbox.
 const OUTBOX_POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The time for one delivery of an outbox. The next one continues with the messages that are left.
+/// The timeout for one delivery of an outbox. The next delivery continues with the messages that are left.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of messages in one command.
 const MESSAGES_PER_COMMAND_MAX: usize = 256;

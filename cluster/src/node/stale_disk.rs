@@ -26,8 +26,8 @@ use tokio::time::Instant;
 /// How long a starting node tries to reach a peer that is not running. After a power outage all nodes may be
 /// starting at once.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long it tries to reach a peer that may be running: one that is busy, or that still considers this
-/// node's previous start to be current.
+/// How long a starting node tries to reach a peer that may be running: one that is busy, or that still considers
+/// this node's previous start to be current.
 const BUSY_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for one attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(300);
@@ -112,7 +112,7 @@ impl DiskHistory for DiskIdentityRecords {
         let is_missing = match recorded {
             _ if self.start_count == 0 => false,
             None => true,
-            // A start older than this data directory's records is assumed to be its own.
+            // A start that is older than all retained starts is assumed to have been on this disk.
             Some(start) => start.is_some_and(|start| *start != seen.start.nonce),
         };
         if is_missing {

@@ -15,7 +15,7 @@ pub(super) struct SealedHistoryTotals {
     pub(super) sealed: SharedSealedAudit,
     pub(super) computed_at: Instant,
     pub(super) compute_time: Duration,
-    /// Whether an audit has used them. If so, the next audit rereads every file.
+    /// Whether an audit has used the totals. If so, the next audit rereads every file.
     pub(super) is_used: bool,
 }
 

@@ -166,12 +166,12 @@ impl ShardLedger {
         self.number
     }
 
-    /// Returns the pacing state of the shard's clock.
+    /// Returns the state that slows ledger time while it is ahead of the leader's clock (`books/time.rs`).
     pub(crate) fn clock_slew(&self) -> ClockSlew {
         self.pace
     }
 
-    /// Sets the pacing state, which holds the most recently proposed time.
+    /// Sets the clock slew state, which holds the most recently proposed time.
     #[must_use]
     pub(crate) fn with_clock_slew(self, pace: ClockSlew) -> Self {
         Self { pace, ..self }
@@ -180,8 +180,8 @@ impl ShardLedger {
     /// Returns the leader clock time at which the next pending transfer expires.
     pub(crate) fn next_expiry(&self) -> Option<u64> {
         let book = self.shard.book();
-        // Split commands also advance time, but only the next command notifies the payee's shard of what
-        // expired then.
+        // A reservation that expired during a split command is due at once: split commands also advance time, but
+        // only the next command notifies the payee's shard of the expiry.
         if self.cross_shard_transfers.expired_reservations(book).next().is_some() {
             return Some(0);
         }
@@ -449,7 +449,7 @@ impl ShardLedger {
         }
     }
 
-    /// Posts transfers, of which those in `due` pay an amount due on a claim.
+    /// Posts transfers. Those whose ids are in `due` pay an amount due on a receivable.
     fn post_with_claim_payments(
         &mut self,
         proposed_time_ns: u64,
@@ -506,7 +506,8 @@ impl ShardLedger {
         Ok(id)
     }
 
-    /// Returns an id that no pending transfer has, as a substitute for one that must not be found.
+    /// Returns an id that no pending transfer has. It replaces `hidden` in a post or void, so that the book reports
+    /// that reservation as not found.
     fn unused_pending_id(&self, hidden: TransferId) -> TransferId {
         let has_sentinel = self.shard.book().behaviour().hides_internal_reservations();
         if has_sentinel { NO_TRANSFER } else { step_id(hidden, Step::Settle) }

@@ -16,8 +16,8 @@ use fen_store::journal::Journal;
 use std::io;
 use std::sync::Arc;
 
-/// The checkpoint table whose single page starts with the shard's last proposed time, the latest log time,
-/// and its position in a followed log. Present from behaviour version 2.
+/// The checkpoint table whose single page starts with the shard's last proposed time, the latest log time and, on a
+/// standby, its position in the primary's log. Present from behaviour version 2.
 const TIME_TABLE: u16 = 258;
 pub(crate) const TIME_PAGE: PageId = PageId { table: TIME_TABLE, page: 0 };
 
@@ -27,7 +27,7 @@ const GRANTS_TABLE: u16 = 259;
 /// The checkpoint table with the initiators of open cross-shard payments. Present from behaviour version 5.
 const INITIATORS_TABLE: u16 = 260;
 
-/// Returns a [`TIME_PAGE`] without a position in a followed log.
+/// Encodes a [`TIME_PAGE`], leaving a standby's position in the primary's log unset.
 pub(super) fn encode_time_page(books: &ShardLedger, latest_log_time: u64) -> Vec<u8> {
     let mut page = vec![0; PAGE_BYTES];
     page[..8].copy_from_slice(&books.clock_slew().proposed.to_le_bytes());

@@ -8,10 +8,10 @@ use fen_raft::SnapshotMark;
 use fen_store::checkpoint::PageId;
 use std::io;
 
-/// The start of a new shard's log. A preliminary copy has a mark without a position.
+/// The start of a new shard's log. For a preliminary copy, which a later one replaces, `mark` has no log position.
 pub(crate) struct CopiedShardLogStart {
     pub(crate) mark: SnapshotMark,
-    /// On a standby: the entry of the followed log at which the parent must be.
+    /// On a standby: the exact index in the primary's log at which the parent must be when it is copied.
     pub(crate) followed: Option<u64>,
 }
 
@@ -20,7 +20,8 @@ impl SnapshotRewrite for CopiedShardLogStart {
         &self.mark
     }
 
-    /// Turns the parent's page of log positions into the new shard's.
+    /// Rewrites the parent's `TIME_PAGE` for the new shard: records the index at which the parent was copied and,
+    /// on a standby, the new shard's position in the primary's log.
     fn rewrite(&self, id: PageId, page: &mut [u8], header: &[u8]) -> io::Result<()> {
         let Some(start) = self.mark.position.filter(|_| id == TIME_PAGE) else { return Ok(()) };
         if last_followed_index(page) != self.followed {

@@ -37,10 +37,10 @@
 //! If it is in the same batch as that transfer, it is resubmitted on its own once the transfer is decided, in
 //! this attempt or an earlier one.
 //!
-//! **Limits.** Once [`table::IN_FLIGHT_PER_TARGET_MAX`] transfers wait for a step on one target shard, a batch that starts
-//! another transfer to that shard gets `Busy` (see [`tracker`]). Posts, voids and transfers to other shards
-//! are admitted regardless, and reservations that wait for their client do not count. The amount of a transfer
-//! is limited too (`books/amount_limit.rs`).
+//! **Limits.** Once [`table::IN_FLIGHT_PER_TARGET_MAX`] transfers wait for a step on one target shard, a batch that
+//! starts another transfer to that shard gets `Busy` (see [`tracker`]). Posts, voids and transfers to other shards
+//! are admitted regardless, and reservations that wait for their client do not count. The amount of a transfer is
+//! limited too (`books/amount_limit.rs`).
 //!
 //! Deliberately not implemented: chains that span shards, and ending a cross-shard reservation with
 //! receipts. The gateway turns `end_chains` for one into a post or void.

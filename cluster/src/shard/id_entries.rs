@@ -3,14 +3,14 @@
 //! ```text
 //! id u128 | owner u64 | generation u64 | kind u8 | code u8        34 bytes, little-endian
 //! ```
-//! The meaning of the code depends on the list. A code's number is its position in [`SingleByteEncoding::ALL`], so new codes
-//! go at the end.
+//! The meaning of the code depends on the list. A code's number is its position in [`SingleByteEncoding::ALL`], so
+//! new codes go at the end.
 
 use crate::shard::new_ids::{IdKind, OwnedId, OwningCustomer};
 use bytes::{Buf, BufMut, Bytes};
 
-/// The command kind that changes forwarding records. The body has [`ForwardingRecordChange`] entries, and the response has the
-/// resulting [`IdPresence`] of each.
+/// The command kind that changes forwarding records. The body has [`ForwardingRecordChange`] entries, and the
+/// response has the resulting [`IdPresence`] of each.
 pub(crate) const CHANGE_FORWARDING_RECORDS: u16 = 330;
 /// The command kind that advances a shard's [`BackfillStage`]. The body is one byte, and the response is empty.
 pub(crate) const ADVANCE_BACKFILL_STAGE: u16 = 331;
@@ -43,7 +43,7 @@ impl SingleByteEncoding for IdKind {
 /// A change to a forwarding record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ForwardingRecordChange {
-    /// Writes the record unless it names another slot and its generation differs from the entry's.
+    /// Writes the record, unless an existing record names another slot and has a different generation from the entry's.
     Claim,
     /// Removes the record if it has the entry's generation.
     Release,
@@ -68,7 +68,7 @@ impl SingleByteEncoding for IdQueryPurpose {
     const ALL: &'static [Self] = &[Self::Locate, Self::Probe];
 }
 
-/// A shard's knowledge of an id.
+/// Whether a shard has an id's object or a forwarding record for it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum IdPresence {
     /// The shard has neither the object nor a forwarding record.
@@ -153,7 +153,7 @@ pub(crate) fn decode<C: SingleByteEncoding>(bytes: &[u8]) -> Option<Vec<IdEntry<
     bytes.chunks(ID_ENTRY_BYTES).map(IdEntry::read).collect()
 }
 
-/// Returns whether a command kind is one of the above.
+/// Returns whether a command kind is `CHANGE_FORWARDING_RECORDS` or `ADVANCE_BACKFILL_STAGE`.
 pub(crate) fn is_record_command(number: u16) -> bool {
     matches!(number, CHANGE_FORWARDING_RECORDS | ADVANCE_BACKFILL_STAGE)
 }

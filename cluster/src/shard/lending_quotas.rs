@@ -42,12 +42,12 @@ pub(crate) struct QuotaDemand {
     pub(crate) amount: ProductUsage,
 }
 
-/// A shard's part of what is left of the limits. It is negative if they are exceeded already.
+/// A shard's share of the unused part of a product's limits. `headroom` is negative if the limits are already exceeded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct QuotaGrant {
     pub(crate) limits: UsageLimits,
     pub(crate) headroom: ProductUsage,
-    /// Whether this is all that is left.
+    /// Whether the shard receives the entire unused part.
     pub(crate) is_exclusive: bool,
 }
 
@@ -74,7 +74,7 @@ struct LendingQuota {
     ballot: u64,
     is_frozen: bool,
     is_exclusive: bool,
-    /// The limits that the quota is a share of. It is valid only while the product has the same.
+    /// The product limits that the quota is a share of. The quota is valid only while they are unchanged.
     limits: UsageLimits,
     usage_max: ProductUsage,
 }

@@ -89,7 +89,8 @@ pub struct ShardMachine {
     /// The reads scheduled to run after the last entry up to a log time.
     cut_reads: Vec<(u64, MachineRead)>,
     aligned: AlignedBuffer,
-    /// Counts towards the next checkpoint, because a restart replays the uncompressed commands.
+    /// The log bytes that compression has saved. They count towards the next checkpoint, because a restart replays
+    /// the uncompressed commands.
     bytes_saved_by_compression: u64,
     proposer_hints: Arc<ProposerHints>,
     observer: Option<Arc<dyn ApplyObserver>>,
@@ -101,7 +102,7 @@ pub struct ShardMachine {
     /// The latest log time of any applied entry, and the latest known to the node.
     latest_log_time: u64,
     log_time: LogTime,
-    /// The last applied entry of the followed log, or `None` if the shard is not a standby.
+    /// On a standby, the index of the last applied entry of the primary's log. `None` if the shard is not a standby.
     followed: Option<u64>,
     /// The entry of its parent's log at which a split copied this shard, or 0.
     copied_at: u64,
@@ -122,7 +123,8 @@ impl ShardMachine {
             .inspect(Self::release_unserved_memory)
     }
 
-    /// Releases the memory that compressing the other shard's customers has freed, if the shard was split.
+    /// If the shard was split, returns free memory to the operating system. A split frees memory by compressing the
+    /// records of the other shard's customers.
     fn release_unserved_memory(&self) {
         if self.books.slot_ownership().is_some() {
             free_memory::release_free_memory(&self.executor);
@@ -189,7 +191,7 @@ impl ShardMachine {
         Ok(machine)
     }
 
-    /// Sets an observer.
+    /// Sets the observer of the log entries that this shard applies.
     #[must_use]
     pub fn with_apply_observer(mut self, observer: Option<Arc<dyn ApplyObserver>>) -> Self {
         let copied = self.books.slot_ownership().filter(|slot_ownership| slot_ownership.shard != self.number);
@@ -245,7 +247,7 @@ impl ShardMachine {
         &self.books
     }
 
-    /// Runs a read, and frees what it unpacked of the customers that the shard no longer serves.
+    /// Runs a read, then frees the records that it decompressed for customers that the shard no longer serves.
     pub(crate) fn read<T>(&mut self, read: impl FnOnce(&Self) -> T) -> T {
         let result = read(self);
         self.books.shard_mut().free_unpacked_records();
@@ -457,7 +459,8 @@ impl StateMachine for ShardMachine {
                 &mut command_index,
             )
         }));
-        // An unreadable retired record is this replica's fault, so the command must not count as failed.
+        // A record that was evicted from memory and cannot be read back is a failure of this replica's storage, so
+        // the command must not be reported as failed.
         if let Some(reason) = self.shard().book().storage_failure().filter(|_| !matches!(applied, Ok(Ok(_))))
         {
             let error = io::Error::other(format!("shard {}: {reason}", self.number));

@@ -45,7 +45,7 @@ use tokio::time::Instant;
 const QUEUE_COMMANDS_MAX: usize = 1_024;
 /// Maximum size of queued and in-flight commands, in KiB.
 const PENDING_KIB_MAX: usize = 64 << 10;
-/// The same for the steps of cross-shard transfers.
+/// Maximum size of queued and in-flight steps of cross-shard transfers, in KiB.
 const PENDING_STEP_KIB_MAX: usize = 32 << 10;
 /// Maximum number of entry batches in flight.
 const ENTRY_BATCHES_MAX: usize = 4;
@@ -95,7 +95,7 @@ pub struct Proposer {
     group: ReplicationGroup<ShardMachine>,
     queue: mpsc::Sender<QueuedCommand>,
     memory_budget: Arc<Semaphore>,
-    /// The same for the steps that result from another shard's log.
+    /// The separate queue and memory budget for the steps that result from another shard's log.
     step_queue: mpsc::Sender<QueuedCommand>,
     step_memory_budget: Arc<Semaphore>,
     hints: Arc<ProposerHints>,
@@ -272,7 +272,9 @@ impl Proposer {
         };
         let memory_budget =
             memory_budget.clone().try_acquire_many_owned(kib).map_err(|_| ServeError::Busy)?;
-        // A backup that has an object must also have its forwarding record, and one with a grant its freezes.
+        // These commands pause during a backup like cross-shard steps. A backup that contains an object must also
+        // contain its forwarding record, and one that contains a quota grant must contain the freezes that preceded
+        // it.
         let is_cross_shard_step = steps::kind::is_from_another_shard(command.kind)
             || id_entries::is_record_command(command.kind)
             || command.kind == crate::shard::lending_quotas::QUOTA_COMMAND_KIND;

@@ -55,11 +55,11 @@ impl ShardHistoryStart {
     }
 }
 
-/// The share of one of the bank's own accounts that other shards report: pending and posted debits, pending
-/// and posted credits.
+/// The id of one of the bank's own accounts, and the share of its balances that other shards report: pending and
+/// posted debits, then pending and posted credits.
 pub(crate) type ExcludedBalances = (u128, [u128; 4]);
 
-/// The scope of what the shard reports from a given timestamp.
+/// The scope of the shard's reports from the timestamp `since` onwards: the slots served and the balances excluded.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct ReportingEpoch {
     pub(crate) since: u64,
@@ -139,7 +139,8 @@ impl SlotOwnership {
         }
     }
 
-    /// Returns the slots whose reservations this shard decides.
+    /// Returns the slots whose reservations this shard may post, void or expire: those that it serves, except the
+    /// departing ones.
     pub(crate) fn slots_deciding_reservations(&self) -> Slots {
         self.leaving.as_ref().map_or(self.served, |leaving| self.served.without(&leaving.slots))
     }

@@ -192,8 +192,8 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         })
     }
 
-    /// Returns whether a file is present. Its contents are verified if it is due; otherwise only its name and
-    /// size are checked.
+    /// Returns whether a file is present. Its contents are verified if it is in this run's verification scope;
+    /// otherwise only its name and size are checked.
     fn has_valid_file(&self, path: &Path, size: u64, is_valid: impl Fn(&[u8]) -> bool) -> bool {
         let is_valid: &dyn Fn(&[u8]) -> bool = &is_valid;
         self.backup_directory.has_valid_file(path, size, self.scope.includes_file(path).then_some(is_valid))

@@ -185,7 +185,8 @@ pub(super) struct ArchivedLogs {
 
 /// The archived log of one group after a backup, up to the first gap.
 pub(super) struct ArchivedLog {
-    /// Every earlier point in time can be restored, provided that the files are of the backup's history.
+    /// The log time before which every point in time can be restored, provided that the files belong to the same
+    /// history as the backup.
     pub(super) until: u64,
     /// The file that ends exactly at the backup's last entry. It is needed only to verify the history.
     pub(super) anchor: Option<LogRange>,
@@ -303,8 +304,9 @@ impl ArchivedLogs {
         Ok(())
     }
 
-    /// Returns the logs that lead to a shard's state, each with its last entry to apply. The first is that of a shard
-    /// in the backup, and the last is the shard's own.
+    /// Returns the shards whose logs must be replayed to rebuild a shard, each with the last log index to apply.
+    /// The list starts with a shard in the backup, follows the splits from parent to child, and ends with the shard
+    /// itself.
     pub(super) fn shard_log_lineage(&self, group: u32) -> Vec<(u32, u64)> {
         let mut lineage = vec![(group, u64::MAX)];
         for copy in self.copies.iter().rev() {
@@ -461,8 +463,8 @@ impl ArchivedLogs {
         Ok(())
     }
 
-    /// Replays a shard's log up to an entry onto the ledger in a directory, skipping the listed commands, and checkpoints
-    /// the result there under a new mark.
+    /// Replays a shard's log up to the index `through` onto the ledger in `shard_dir`, and writes a checkpoint
+    /// there. `checkpoint` holds the log position to record in it and the commands to skip.
     pub(super) fn apply(
         &self,
         (group, through): (u32, u64),
@@ -525,7 +527,8 @@ pub(super) fn replay_and_checkpoint(
         let mut machine =
             open_shard_machine(group, shard_dir).map_err(replay_error)?.with_failures(failures.clone());
         let applied = apply(&mut machine);
-        // The cluster listed this failure after the target time, or never got that far.
+        // Skip a failing command that is not on the list. The cluster added it to the skip list only after the
+        // target time, or never did.
         match failures.failed_command().filter(FailedCommand::can_be_skipped) {
             Some(failed) if !skipped.contains(&failed) => skipped.push(failed),
             Some(_) | None => {

@@ -334,8 +334,9 @@ impl RestoreJob<'_> {
     }
 }
 
-/// Writes a shard's snapshot from a backup into an empty shard directory, which errors call `name`. `start` gives the
-/// ledger a new log, and for a standby its position in the followed one.
+/// Writes a shard's snapshot from a backup into the empty shard directory `target`. `name` is the path shown in
+/// errors. `start`, if given, holds the position at which the ledger's new log starts and, for a standby, its index
+/// in the primary's log.
 pub(super) fn unpack_backup(
     backup_dir: &BackupDirectory,
     contents: &SnapshotContents,
@@ -357,7 +358,7 @@ pub(super) fn unpack_backup(
     let tables = contents.pages.iter().map(|page| page.id.table);
     let mut draft =
         checkpoint::draft(&mut store, tables).map_err(|error| io_error(io::Error::other(error)))?;
-    // A corrupt page is rejected below, before the draft is finished.
+    // If this page is corrupt, the hash check below rejects it before the new checkpoint is completed.
     if let Some(page) = contents.pages.iter().find(|page| page.id.table == Table::Behaviour.number()) {
         checkpoint::select_page_format(&mut draft, &backup_dir.read(&backup_dir.page_path(page.hash))?);
     }

@@ -92,7 +92,7 @@ impl BackupDirectory {
                 if !referenced_files.insert(self.contents_list_path(&contents)) {
                     continue;
                 }
-                // The files in a corrupt list are unknown, but the list itself is reported as corrupt.
+                // If a contents list is corrupt, the files that it names are unknown, but the list itself is reported.
                 let listed = self
                     .read_by_hash(&contents)
                     .ok()

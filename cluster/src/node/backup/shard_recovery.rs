@@ -10,8 +10,8 @@
 //! therefore suffice for step 2, and none of their records is changed. When the node starts, the reconciler adds the
 //! other replicas and the transfers in flight complete.
 //!
-//! **Invariants.** Steps 1 to 3 work in a scratch directory. Step 4 is atomic. The gap keeps every reader of the archive
-//! from joining the old log to the new one.
+//! **Invariants.** Steps 1 to 3 work in a scratch directory. Step 4 is atomic. The gap keeps every reader of the
+//! archive from joining the old log to the new one.
 //!
 //! **Limits.** Commands that involved no other shard and reached neither the archive nor this node leave no trace. The
 //! directory needs its quorum. A shard that was being split cannot be recovered this way.
@@ -49,7 +49,8 @@ use std::{fs, io};
 const RECOVERY_SCRATCH_DIR: &str = "recovery";
 /// The new log starts this far after the surviving one, so that it reuses no index of a lost entry.
 const NEW_LOG_INDEX_GAP: u64 = 1_000_000_000;
-/// Steps are collected from this long before the log ends, in case a new leader's clock was behind. Repeating one is harmless.
+/// Steps are collected from this long before the log ends, in case a new leader's clock was behind. Repeating one
+/// is harmless.
 const STEP_COLLECTION_OVERLAP_NS: u64 = 10_000_000_000;
 
 /// A request to recover a shard on a stopped node.
@@ -62,9 +63,10 @@ pub struct ShardRecoveryRequest<'a> {
     pub until: u64,
     /// The nodes that are known to run without any of the shard's log.
     pub empty_nodes: &'a [u64],
-    /// The bank's own accounts, one per currency, that stand in for a customer whose side cannot be repeated.
+    /// The suspense accounts, one per currency. One replaces the customer's account in a cross-shard transfer that
+    /// cannot be applied to that account again.
     pub suspense: &'a [AccountId],
-    /// Whether to change the node's replica. Otherwise the recovery is only calculated.
+    /// Whether to install the result as the node's replica. If `false`, the recovery is a dry run.
     pub installs: bool,
 }
 
@@ -75,9 +77,9 @@ pub struct RecoveredShard {
     pub backup: String,
     /// The log time up to which nothing is lost.
     pub complete_until: u64,
-    /// Whether the node's own replica had more than the archive.
+    /// Whether the node's own replica had more of the shard's log than the archive.
     pub is_from_replica: bool,
-    /// The cross-shard transfers after that time, whose side on this shard was repeated.
+    /// The cross-shard transfers after `complete_until` whose side on this shard was applied again.
     pub transfers: Vec<RecoveredTransfer>,
 }
 
@@ -92,7 +94,8 @@ impl LocalLog {
         self.entries.last().map(|entry| entry.position).or(self.purged).unwrap_or_default()
     }
 
-    /// Returns the entries that follow a committed one. Those of a deposed leader do not.
+    /// Returns the entries after the position `committed`. Returns none if this log does not contain that position,
+    /// because its later entries may then come from a deposed leader.
     fn entries_after(&self, committed: LogPosition) -> impl Iterator<Item = (LogPosition, EntryBatch)> {
         let is_on_path =
             self.purged == Some(committed) || self.entries.iter().any(|entry| entry.position == committed);
@@ -206,7 +209,8 @@ impl ShardRecoveryJob<'_> {
         }
     }
 
-    /// Checks that the shard serves the suspense accounts. After a split it also has copies of accounts that have moved.
+    /// Checks that the shard serves the suspense accounts. After a split it also has copies of accounts that have
+    /// moved.
     fn check_suspense_accounts(&self) -> Result<(), BackupError> {
         let group = self.request.group;
         let is_served = |account: AccountId| match home(account) {
@@ -280,7 +284,7 @@ impl ShardRecoveryJob<'_> {
         Path::new(RECOVERY_SCRATCH_DIR).join(name)
     }
 
-    /// A mark for checkpoints in the scratch directory, at the start of a new shard's log.
+    /// Returns the log position and membership for checkpoints in the scratch directory: those of a new shard's log.
     fn scratch_snapshot_mark(&self) -> SnapshotMark {
         SnapshotMark::initial(&raft_members_from_configs(&[self.request.config]))
     }
@@ -349,7 +353,8 @@ impl ShardRecoveryJob<'_> {
         ShardDir::open(self.disk.clone(), shard_dir(self.request.group)).map_err(self.io_error())
     }
 
-    /// Replays the other shards one at a time, and returns their steps with the lost shard after a log time.
+    /// Replays the other shards' logs one at a time, and returns the cross-shard steps that they exchanged with the
+    /// lost shard after the log time `after`.
     fn collect_steps(&self, after: u64) -> Result<Vec<steps::ObservedStep>, BackupError> {
         let mut collector = steps::StepCollector::new(&self.directory, self.request.group, after);
         for group in self

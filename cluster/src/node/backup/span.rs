@@ -47,8 +47,8 @@ struct ArchivedLogVerifier {
 }
 
 impl ArchivedLogVerifier {
-    /// Returns the starts of the shards that splits created after a backup, and the log time of the first split that a
-    /// restore cannot reproduce.
+    /// Returns the log start positions of the shards that splits created after a backup, and the log time of the
+    /// first split that a restore cannot reproduce (`u64::MAX` if there is none).
     fn find_shards_created_by_splits(
         &mut self,
         disk: &dyn Disk,
@@ -137,7 +137,8 @@ pub fn find_restorable_span(
     let disk = open_archive_disk(archive)?;
     let mut span = RestorableSpan::default();
     let mut verifier = ArchivedLogVerifier::default();
-    // The first entry of each group's log that some backup needs. That includes its own last entry, which ties it to the archive.
+    // The first entry of each group's log that some backup needs. A backup also needs the last entry that it
+    // contains, which proves that the archive has the same history.
     let mut needed: BTreeMap<u32, u64> = BTreeMap::new();
     for manifest in manifests.iter().filter(|manifest| manifest.cluster == cluster) {
         let Some(starts) = log_starts_after_backup(&backup_dir, manifest)? else { continue };
@@ -170,7 +171,7 @@ pub fn find_restorable_span(
             span.diverged.push(*group);
         }
     }
-    // Files are obsolete only if the backups are of their history.
+    // Old files may be removed only if the backups and the archive have the same history.
     span.is_removed = prune && span.diverged.is_empty() && verifier.errors.is_empty();
     for (group, first) in needed {
         let owner = LogOwner { cluster: id, group };

@@ -17,7 +17,8 @@ pub(super) struct LoggedSplit {
 }
 
 impl LoggedSplit {
-    /// Returns the copy, if this entry records one that can be reproduced.
+    /// Returns the origin of the new shard, if this entry records one with the parent's log index, which is needed
+    /// to reproduce the copy.
     pub(super) fn reproducible_copy(&self) -> Option<SplitCopy> {
         if let SplitEvent::Copied(copy) = self.event { Some(copy).filter(|copy| copy.at > 0) } else { None }
     }

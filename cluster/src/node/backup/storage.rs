@@ -7,7 +7,7 @@ use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Paths include the directory or URL, so that errors can name them.
+/// The storage of a backup directory. Paths include the directory or URL, so that errors can name them.
 #[derive(Clone)]
 pub(super) struct BackupStorage {
     root: PathBuf,
@@ -74,7 +74,7 @@ impl BackupStorage {
         }
     }
 
-    /// An unreachable server is an error, so that its files are not reported as missing.
+    /// Returns whether a file exists. An unreachable server is an error, so that its files are not reported as missing.
     pub(super) fn exists(&self, path: &Path) -> Result<bool, BackupError> {
         match self.file_size(path) {
             Err(error) if self.bucket.is_some() && error.kind() != io::ErrorKind::NotFound => {

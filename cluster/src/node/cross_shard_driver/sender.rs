@@ -280,7 +280,7 @@ impl StepSender {
     }
 }
 
-/// Encodes a step. One for the target shard names the pair of shards whose clearing account it uses.
+/// Encodes a step command. A command for the target shard also names the pair of shards whose clearing account it uses.
 fn encode_step_command<T: IntoBytes + Immutable>(
     destination: StepDestination<'_>,
     kind: u16,

@@ -24,7 +24,7 @@ use std::time::Duration;
 
 /// A request with fewer transfers is small: its fixed cost is a significant part of its total cost.
 const SMALL_REQUEST_TRANSFERS: usize = 256;
-/// Responses wait one more millisecond for each this many transfers in their round.
+/// Responses may wait one millisecond longer for every this many transfers in their round.
 const TRANSFERS_PER_MS: usize = 128;
 /// The number of requests beyond which a round's pause stops growing.
 const PACED_REQUESTS_MAX: u64 = 32;
@@ -46,7 +46,8 @@ pub(super) struct StreamKey {
     is_payee_moving: bool,
     /// The source and target shards when the transfer started, which determine the clearing account.
     pub(super) pair: (u32, u32),
-    /// Whether the step is `in` rather than `end`.
+    /// Whether the next step is the target's decision on the transfer (`in`), rather than the post or void of its
+    /// leg (`end`).
     pub(super) awaits_decision: bool,
 }
 
@@ -121,8 +122,8 @@ impl CrossShardStreams {
         incomplete.map_or(Duration::ZERO, |round| round.response_delay)
     }
 
-    /// Returns the time from `now_ns` on the wall clock to the end of the interval that the waiting transfers
-    /// call for, or `None` if they need no pacing.
+    /// Returns the time from `now_ns` on the wall clock to the end of the pacing interval, whose length depends on
+    /// the number of small requests that are waiting. Returns `None` if no pacing is needed.
     pub(super) fn time_to_interval_end(&self, config: CrossShardConfig, now_ns: u64) -> Option<Duration> {
         let idle = self.waiting.iter().filter(|(key, _)| !self.in_flight.contains_key(*key));
         let small_requests = idle.filter(|(_, queue)| queue.len() < SMALL_REQUEST_TRANSFERS).count() as u64;

@@ -123,7 +123,8 @@ impl NodeContext {
         }))
     }
 
-    /// Returns the current time as a version, in the scale of the local files and their backups.
+    /// Returns the current time as a record version, in the format that the nodes' local customer files and their
+    /// backups use.
     fn version_from_clock(&self) -> u64 {
         (self.router.clocks().now() / 1_000) << 8
     }

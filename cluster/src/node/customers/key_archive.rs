@@ -46,7 +46,7 @@ impl ArchiveSource {
         serde_json::from_slice(&fs::read(keys_dir.join(ARCHIVE_SOURCE_FILE_NAME)).ok()?).ok()
     }
 
-    /// Records the source in a node's data directory.
+    /// Writes this archive location to a node's data directory.
     pub(crate) fn write_to_data_directory(&self, data: &Path) -> io::Result<()> {
         self.write(&data.join(CUSTOMER_KEYS_DIR))
     }
@@ -67,7 +67,8 @@ fn decode_key_rows(bytes: &[u8]) -> impl Iterator<Item = StoredKey> {
     bytes.chunks(KEY_ROW_BYTES).filter_map(StoredKey::decode)
 }
 
-/// Returns those of the keys that this node's source has. An unreadable source has none.
+/// Reads the `wanted` keys from the archive of the cluster that this one was restored from or follows. Keys that
+/// are missing or unreadable are omitted.
 pub(super) fn read_from_source(keys_dir: &Path, wanted: &BTreeSet<KeyRef>) -> Vec<StoredKey> {
     let Some(source) = ArchiveSource::read(keys_dir) else { return Vec::new() };
     let Ok(cluster) = u128::from_str_radix(&source.cluster, 16) else { return Vec::new() };

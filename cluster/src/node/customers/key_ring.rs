@@ -59,8 +59,8 @@ impl StoredKey {
         KeyRef { record: self.record, key_id: self.id() }
     }
 
-    /// Returns whether the record has reached this key's version without using it. Versions only grow, so stale
-    /// records never call a key obsolete that a later entry uses.
+    /// Returns whether the key's record has reached the key's version and is erased or uses another key. Versions
+    /// only increase, so stale `records` never make a key that a later log entry uses appear obsolete.
     pub(super) fn is_obsolete(&self, records: &CustomerRecords) -> bool {
         records.get(self.record).is_some_and(|record| {
             record.version >= self.version && (record.is_erased() || record.key_id != self.id())

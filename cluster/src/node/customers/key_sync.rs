@@ -44,9 +44,10 @@ struct KeySyncBacklog {
     incomplete: BTreeSet<Slot>,
     next_fetch: Option<Instant>,
     fetch_delay: Duration,
-    /// The archive's files that may be outdated.
+    /// The numbers of the key files in the archive that may be outdated.
     unarchived: BTreeSet<u16>,
-    /// The time of the last check of all files, with the term and the number of slots at that time.
+    /// The time of the last check of all archived key files, with the Raft term and the shard's number of slots at
+    /// that time.
     archive_checked: Option<(Instant, (u64, u32))>,
 }
 
@@ -184,7 +185,8 @@ async fn run_key_sync_round(
         return Ok(());
     }
     if let Some(standby) = &directory.standby {
-        // The directory forgets the archive at the promotion, when the last keys may still be missing.
+        // Store the primary's archive location on disk: the cluster directory drops it at the promotion, when this
+        // node may still lack the last keys.
         let source = ArchiveSource { archive: standby.archive.clone(), cluster: standby.cluster.clone() };
         let keys_dir = context.customers.keys_dir.clone();
         run_blocking(move || source.write(&keys_dir)).await?;
@@ -223,7 +225,7 @@ async fn hand_over_keys(context: &Arc<NodeContext>) -> Result<(), ServeError> {
     result
 }
 
-/// Returns those of the slots whose shards this node does not hold, by shard. There are none during a split.
+/// Groups by shard those of `slots` whose shard this node does not hold. The result is empty during a split.
 fn unhosted_slots_by_shard(context: &NodeContext, slots: &[Slot]) -> BTreeMap<u32, Vec<Slot>> {
     let (directory, mut foreign) = (context.router.directory(), BTreeMap::<u32, Vec<Slot>>::new());
     for slot in slots.iter().filter(|_| directory.shard_split.is_none()) {

@@ -32,7 +32,8 @@ use uuid::Uuid;
 const LOCAL_FILE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for a shard to import one chunk.
 const IMPORT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The number of the local file's buckets that are read at a time. All customers precede all payment texts.
+/// The number of the local file's buckets that are read at a time. The buckets of customer details precede all
+/// buckets of payment texts.
 const BUCKETS_PER_STEP: usize = 512;
 const _: () =
     assert!((TOTAL_BUCKET_COUNT / 2).is_multiple_of(BUCKETS_PER_STEP), "a step has entries of one kind");

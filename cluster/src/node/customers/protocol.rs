@@ -18,12 +18,13 @@ pub(super) const MESSAGE_RECORDS_BYTES: usize = 256 << 10;
 /// A request to a shard's leader.
 #[derive(Serialize, Deserialize)]
 pub(super) enum CustomerLeaderRequest {
-    /// Returns a `CustomerReply`. The sender expects the shard to serve this many slots.
+    /// Runs a query and returns a `CustomerReply`. `slots` is the number of slots that the sender expects the shard
+    /// to serve.
     Query { request: CustomerRequest, slots: u32 },
     /// Applies a change once, however often it is sent with this id. Returns an `Option<CustomerReply>`, which is
     /// `None` if nothing was changed because the request names several records that do not fit into one log entry.
     Change { id: u128, request: CustomerRequest },
-    /// Returns an `EntryPage` with the first slots of this range. Its cursor is the next slot.
+    /// Returns an `EntryPage` with the records of the first slots in this range. Its cursor is the next slot.
     Export { from: usize, to: usize },
     /// Imports entries of a local file, in base64. Returns nothing.
     Import(String),

@@ -60,7 +60,8 @@ impl NodeContext {
         let mut view = self.leader_view(group).await?;
         if !view.records.is_migrated() {
             let reply = self.query_unmigrated_shard(group, request.clone()).await?;
-            // The local file is removed after the migration, so the reply counts only if that has not happened.
+            // The local file is removed after the migration, so the reply is valid only if the shard is still not
+            // migrated.
             view = self.leader_view(group).await?;
             if !view.records.is_migrated() && serves_query(&view, &request, expected_slots) {
                 return Ok(reply);

@@ -82,8 +82,9 @@ impl NodeContext {
         protocol::decode(&self.router.request_from_leader(group, &request, deadline).await?.bytes)
     }
 
-    /// Returns whether the shards hold the records. A node that has just started may not know of the upgrade yet,
-    /// and its local file may still have customers who were erased since.
+    /// Returns whether customer records are stored in the shards rather than in local files. A negative result is
+    /// confirmed with a linearizable read: a node that has just started may not know of the upgrade yet, and its
+    /// local file may still have customers who were erased since.
     async fn shards_hold_customers(&self, deadline: Instant) -> Result<bool, ServeError> {
         if replicates_customer_records(&self.router.directory()) {
             return Ok(true);
@@ -158,7 +159,7 @@ impl NodeContext {
                 self.read_payment_texts(&directory, payments, deadline).await
             }
             CustomerRequest::Find { text, limit } => {
-                // This reply cannot say that it is incomplete.
+                // The reply to `Find` has no field for unavailable shards, so a partial result is an error.
                 let results = self.search_shards(&directory, (&text, limit), deadline).await?;
                 let reason = "the search cannot cover its customers".to_owned();
                 match results.missing_shards.first() {
@@ -214,7 +215,7 @@ impl NodeContext {
         }
         let mut requests = Vec::new();
         for (shard, part) in &by_shard {
-            // Pages and documents omit names that are unavailable, and should not wait for them.
+            // Console pages and documents omit names that are unavailable, and should not wait for them.
             let is_down = self.is_known_down(directory, GroupId(*shard));
             let deadline = if is_down { deadline.min(Instant::now() + RETRY_DELAY) } else { deadline };
             requests.push(self.query_customers_on_shard(
@@ -417,7 +418,8 @@ impl NodeContext {
                 changes.drain(..count);
                 count = change_count_for_message(&changes);
             } else {
-                // A small change rewrites the whole record, whose size only the leader knows.
+                // The changes did not fit into one log entry, so send half as many. Even a small change rewrites
+                // the whole record, whose size only the leader knows.
                 count = count.div_ceil(2);
             }
         }

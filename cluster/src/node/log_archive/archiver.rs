@@ -44,11 +44,11 @@ const FOLLOWER_TAKEOVER_WINDOWS: u64 = 3;
 /// The number of windows after which a leader whose log starts too late skips the missing entries, because no
 /// other replica has them either.
 const GAP_TIMEOUT_WINDOWS: u64 = 10;
-/// No log is retained for the archive when the free fraction of the disk is below one in this many.
+/// No log is retained for the archive when less than `1 / FREE_SPACE_DIVISOR` of the disk is free.
 const FREE_SPACE_DIVISOR: u64 = 20;
-/// The interval between probes of a storage that has failed one.
+/// The interval between probes of the archive's storage after a probe has failed.
 const STORAGE_PROBE_INTERVAL: Duration = Duration::from_secs(10);
-/// The timeout for the entry that closes an idle window.
+/// The timeout for committing an idle entry, which ends the current time window of an inactive log.
 const IDLE_ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A failed probe of the storage. Shared, because it is reported again until the next probe.
@@ -109,13 +109,13 @@ struct GroupArchiveState {
     is_verified: bool,
     /// Whether the last comparison found a different history.
     is_diverged: bool,
-    /// The digest of the entry before `reached.next`, if known.
+    /// The digest of the entry before `position.next`, if known.
     previous: Option<NonZeroU64>,
     /// The time since which no replica has recorded progress.
     stalled_since: Option<Instant>,
     /// Whether the archive contains any of the group's log.
     has_files: bool,
-    /// The time since which the node's log has started after the end of the archive.
+    /// The time since which there has been a gap between the end of the archive and the start of the node's log.
     gap_since: Option<Instant>,
     /// The last log entry and when it was first seen.
     last_entry: Option<(u64, Instant)>,
@@ -235,7 +235,8 @@ impl LogArchiver {
         (group.id().0, state)
     }
 
-    /// Reports a storage that lacks a guarantee as failing. The files are still written: an unreliable copy is better than none.
+    /// Probes the archive's storage, and returns an error if it lacks a required guarantee. The files are still
+    /// written: an unreliable copy is better than none.
     async fn probe_storage(&self, state: &mut GroupArchiveState) -> Result<(), ArchiverError> {
         if let Some((at, result)) = &state.probed
             && (result.is_ok() || at.elapsed() < STORAGE_PROBE_INTERVAL)
@@ -312,7 +313,8 @@ impl LogArchiver {
         Ok(())
     }
 
-    /// Compares the end of the archive with the log. A different history is an error; a replica that lags stays unverified.
+    /// Compares the end of the archive with the log. A different history is an error; a replica that lags stays
+    /// unverified.
     async fn verify<M: StateMachine>(
         &self,
         state: &mut GroupArchiveState,

@@ -46,8 +46,8 @@ impl ArchivePosition {
         Ok(fields.map(|(next, time)| Self { next, time }))
     }
 
-    /// Whether `time` is valid for a reader whose next entry is `next`. A record that is older than the reader's last file adds nothing,
-    /// and may describe another history.
+    /// Returns whether `time` is valid for a reader whose next entry is `next`. A position that precedes the end of
+    /// the reader's last file adds no information, and may describe another history.
     pub(crate) fn is_valid_for_reader(self, next: u64, has_read_files: bool) -> bool {
         self.next == next || (self.next < next && !has_read_files)
     }

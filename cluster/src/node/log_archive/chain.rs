@@ -1,13 +1,14 @@
 //! Verifies that consecutive archive files belong to one history.
 //!
-//! A group's log forks when a quorum of its replicas is restored from older disks: indexes and terms are reused for other entries.
-//! Each file therefore records the digest of the entry before it. Entries carry nanosecond timestamps, so that digest identifies the
-//! history.
+//! A group's log forks when a quorum of its replicas is restored from older disks: indexes and terms are reused for
+//! other entries. Each file therefore records the digest of the entry before it. Entries carry nanosecond
+//! timestamps, so that digest identifies the history.
 //!
-//! A backup or a standby has no digest of its last entry, but it has the latest log time up to there. An archived entry at or before
-//! that index with a later time was written after a fork.
+//! A backup or a standby has no digest of its last entry, but it has the latest log time up to there. An archived
+//! entry at or before that index with a later time was written after a fork.
 //!
-//! **Limits.** Files of releases up to 0.3.0 have no link. A fork between two of them is detected only if they overlap or the term decreases.
+//! **Limits.** Files of releases up to 0.3.0 have no link. A fork between two of them is detected only if they
+//! overlap or the term decreases.
 
 use super::log_time_of;
 use fen_raft::{CommittedEntry, GroupId, LogPosition};

@@ -1,8 +1,9 @@
 //! Decides whether a node may append to an archive: only if the archive's last entry is in the node's own log.
 //!
-//! A node that finds another history leaves the files as they are, because they may hold the only copy of acknowledged payments. It
-//! writes a `diverged` marker with the index at which the archive ends, so that standbys and `fen cluster archive` can report it. The
-//! marker expires when the archive grows past that index, which only its own history can cause.
+//! A node that finds another history leaves the files as they are, because they may hold the only copy of
+//! acknowledged payments. It writes a `diverged` marker with the index at which the archive ends, so that standbys
+//! and `fen cluster archive` can report it. The marker expires when the archive grows past that index, which only
+//! its own history can cause.
 
 use super::catalogue::{checksum, find_furthest_range};
 use super::chain::entry_digest;
@@ -35,7 +36,7 @@ pub(super) fn mark_diverged(
     )
 }
 
-/// Whether the marker applies to an archive that ends before `next`.
+/// Returns whether a `diverged` marker applies to an archive that ends before `next`.
 pub(crate) fn has_diverged(disk: &dyn Disk, owner: LogOwner, next: u64) -> Result<bool, ArchiveError> {
     let bytes = read_file(disk, &group_dir(owner).join(DIVERGED_MARKER_FILE))?;
     let marked: Option<u64> = bytes.and_then(|bytes| cold::decode_table(MARKER_VERSION, &bytes, checksum));
@@ -46,7 +47,7 @@ pub(crate) fn has_diverged(disk: &dyn Disk, owner: LogOwner, next: u64) -> Resul
 pub(super) enum ArchiveContinuity {
     /// The log continues the archive.
     Same {
-        /// The link for the next file, if the log or the archive has the entry before it.
+        /// The digest of the entry before the next file, if the log or the archive has that entry.
         previous: Option<NonZeroU64>,
     },
     /// This replica has not yet committed the archive's last entry.
@@ -96,7 +97,7 @@ impl ArchiveEnd {
         };
         let archived = self.entries.last().filter(|entry| entry.position.index == last);
         let is_same = if last < group.first_log_index() {
-            // The entry is purged. At most its term is left to compare.
+            // The archive's last entry has been purged from the log. At most its term is left to compare.
             let purged = group.status().purged.filter(|purged| purged.index == last);
             !self.is_marked
                 && purged.zip(archived).is_none_or(|(purged, archived)| purged == archived.position)

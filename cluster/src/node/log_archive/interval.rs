@@ -1,4 +1,5 @@
-//! Publishes a cluster's `every_seconds` in its archive. From it a standby knows how long a running primary can be silent.
+//! Publishes a cluster's `every_seconds` in its archive. From it a standby knows how long a running primary can be
+//! silent.
 
 use super::catalogue::checksum;
 use super::file_ops::read_file;

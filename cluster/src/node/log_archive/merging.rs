@@ -90,7 +90,7 @@ fn merge(
         match files::decode(owner, bytes, &file.name()) {
             Ok((_, decoded)) => {
                 let previous = files::read_previous_digest(owner, bytes, &file.name())?;
-                // Merging drops the links between the parts, so it must not hide a broken one.
+                // Merging drops the hash links between the merged files, so it must not hide a broken link.
                 let linked =
                     LinkedEntries { previous, entries: decoded.iter().map(from_archive_entry).collect() };
                 if let Err(error) = chain.extend(&linked) {

@@ -93,8 +93,8 @@ impl ShardRouter {
         Ok(local)
     }
 
-    /// Lists the files for which any node has texts. An unreachable node has none that the others lack,
-    /// unless they were down.
+    /// Lists the keys of the payment files for which any node has texts. Unreachable nodes are skipped: they have
+    /// no texts that the others lack, unless the others were down during the upload.
     pub(crate) async fn list_cluster_text_keys(
         &self,
         query: wire::TextsQuery,

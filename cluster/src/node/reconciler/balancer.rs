@@ -24,7 +24,8 @@ use tokio::time::Instant;
 
 /// The minimum interval between two moves, so that their pauses do not add up for a client.
 const BALANCER_MOVE_INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// A node is unfit once the same move to it has been tried this often. It may be handing a leadership back.
+/// A node is no longer chosen as a target once the same move to it has been tried this often. It may be
+/// transferring the leadership back each time.
 const MOVE_ATTEMPTS_MAX: u32 = 3;
 /// How long an attempt is remembered.
 const MOVE_ATTEMPT_TTL: Duration = Duration::from_mins(10);
@@ -34,9 +35,11 @@ pub(super) struct BalancerTimers {
     config: BalancerConfig,
     /// The time since which each unresponsive node has been so.
     down_since: BTreeMap<u64, Instant>,
-    /// The facts whose change restarts the settling period, and the time of their last change.
+    /// The conditions that must stay unchanged for the settling period before the balancer acts, and the time of
+    /// their last change.
     conditions: Option<(BalancerConditions, Instant)>,
-    /// The revision of the current hold, and the time at which it was first seen.
+    /// The revision of the current hold, and the time at which it was first seen. A hold keeps the balancer from
+    /// changing an operator's placement.
     hold: Option<(u64, Instant)>,
     /// The number of attempts and the time of the last, by shard and target node.
     attempts: BTreeMap<(u32, u64), (u32, Instant)>,
@@ -90,12 +93,13 @@ impl BalancerTimers {
         self.down_since.contains_key(&node)
     }
 
-    /// Returns whether a split has waited long enough for this node.
+    /// Returns whether a node has been down for so long that a split should stop waiting for it.
     pub(super) fn has_stalled_split(&self, node: u64) -> bool {
         self.is_down_for(node, self.config.split_seconds)
     }
 
-    /// A node is detected as unresponsive only after [`UNRESPONSIVE_AFTER`], which counts towards the period.
+    /// Returns whether a node has been down for `seconds`. A node is detected as unresponsive only after
+    /// [`UNRESPONSIVE_AFTER`], which counts towards the period.
     fn is_down_for(&self, node: u64, seconds: u64) -> bool {
         let period = Duration::from_secs(seconds);
         self.down_since.get(&node).is_some_and(|since| since.elapsed() + UNRESPONSIVE_AFTER >= period)
@@ -115,7 +119,7 @@ impl BalancerTimers {
         }
     }
 
-    /// Returns the seconds that remain of the hold, if there is one.
+    /// Returns the seconds for which an operator's placement is still kept, if there is such a hold.
     fn hold_remaining_seconds(&self) -> Option<u64> {
         self.hold.map(|(_, since)| self.config.hold_seconds.saturating_sub(since.elapsed().as_secs()))
     }
@@ -177,7 +181,8 @@ impl ReconcilerRound<'_> {
             .map(|shard| shard.group)
     }
 
-    /// While shards are moving, only they are repaired: the lost node may be the target that they wait for.
+    /// Returns the next move that replaces a lost replica. While some shards are changing their replicas, only
+    /// those are considered, because they may be waiting for the lost node.
     fn next_repair(&self, placement: &ClusterPlacement) -> Option<PlannedMove> {
         let moving: Vec<u32> = self.moving_shards().collect();
         placement.next_repair(|group| moving.is_empty() || moving.contains(&group))

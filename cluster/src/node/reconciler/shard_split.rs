@@ -138,7 +138,8 @@ impl ReconcilerRound<'_> {
     ) -> Result<String, ServeError> {
         let group = shard_split.shard.group;
         if shard_split.is_releasing && shard_split.let_go_at.is_none() {
-            // A release may still be in flight. The parent ignores a late one only if it has seen one before.
+            // A `release` command may still be in flight. Submit one first, because the parent ignores a late
+            // `release` only if it has already applied one.
             self.submit_split_command(
                 GroupId(shard_split.parent),
                 kind::SPLIT_RELEASE_KIND,

@@ -45,7 +45,8 @@ fn remote_payees(books: &ShardLedger, pending_ids: &[TransferId]) -> BTreeMap<Tr
 }
 
 impl ShardRouter {
-    /// Returns a batch of `out` in which the posts to closed payees are marked with [`PAYEE_CLOSED_MARKER`].
+    /// Returns a batch for the source shard (the `out` step) in which the posts to closed payees are marked with
+    /// [`PAYEE_CLOSED_MARKER`].
     pub(super) async fn mark_closed_payees(
         &self,
         proposer: &Proposer,
@@ -86,7 +87,8 @@ impl ShardRouter {
             .await;
         for post in events.iter_mut().filter(|event| is_post(event)) {
             if post.timestamp == PAYEE_CLOSED_MARKER {
-                // A client cannot set the mark. The book rejects this timestamp with the same status.
+                // A client must not set the marker. The book rejects the replacement timestamp with the same status
+                // as the original one.
                 post.timestamp = Timestamp::new(PAYEE_CLOSED_MARKER.get() - 1);
             } else if post.timestamp.is_zero()
                 && payees.get(&post.pending_id).is_some_and(|payee| closed.contains(payee))
@@ -97,7 +99,7 @@ impl ShardRouter {
         Ok(Bytes::copy_from_slice(events.as_bytes()))
     }
 
-    /// Returns those of the accounts that their shards report as closed in time.
+    /// Returns the accounts that their shards report as closed. Shards that do not respond in time are ignored.
     async fn find_closed_accounts(&self, accounts: BTreeSet<AccountId>) -> BTreeSet<AccountId> {
         let (directory, deadline) = (self.directory(), Instant::now() + PAYEE_LOOKUP_TIMEOUT);
         let mut by_shard: BTreeMap<GroupId, wire::Ids> = BTreeMap::new();

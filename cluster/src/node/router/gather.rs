@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 /// How long a query waits for a shard before it tries to do without it.
 const SHARD_RESPONSE_GRACE: Duration = Duration::from_millis(200);
-/// The same for a shard that recently failed to respond.
+/// The same timeout for a shard that recently failed to respond.
 const SLOW_SHARD_RESPONSE_GRACE: Duration = Duration::from_millis(10);
 /// How long a failure to respond is remembered.
 const SLOW_SHARD_RECORD_TTL: Duration = Duration::from_secs(3);

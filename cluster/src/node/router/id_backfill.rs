@@ -27,11 +27,12 @@ const ROUND_DURATION: Duration = Duration::from_secs(1);
 /// Timeout for one request.
 const STEP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// This node's progress.
+/// This node's progress in the backfill of forwarding records.
 #[derive(Default)]
 pub(super) struct IdBackfillProgress {
     is_done: bool,
-    /// The shard being listed, and the number that the next new shard had then. A split invalidates the page.
+    /// The shard being listed, and the directory's next shard number at that time. A split changes that number,
+    /// which restarts the listing from the first page.
     listed: (u32, u32),
     next_page: u64,
 }
@@ -78,13 +79,14 @@ impl ShardRouter {
         for group in incomplete {
             self.submit_backfill_stage(group, BackfillStage::Complete).await?;
         }
-        // A shard that is being created may have been copied at an earlier stage.
+        // A shard that a split is creating may have been copied at an earlier backfill stage, so the backfill is
+        // done only if no split is in progress or has started since.
         progress.is_done = directory.shard_split.is_none()
             && self.directory().next_shard_number() == directory.next_shard_number();
         Ok(None)
     }
 
-    /// Registers a shard's objects until the time is over, and returns its stage.
+    /// Writes the forwarding records of a shard's objects until the time limit, and returns the shard's backfill stage.
     async fn register_shard_ids(
         &self,
         directory: &Directory,

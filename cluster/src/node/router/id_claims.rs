@@ -224,7 +224,8 @@ impl ShardRouter {
     }
 }
 
-/// Keeps the number of an unavailable shard in the message, because a response to a peer has no field for it.
+/// Converts an error with an unknown outcome to `Unavailable`, keeping the number of the unavailable shard in the
+/// message, because a response to a peer has no field for it.
 fn name_other_shard(error: ServeError) -> ServeError {
     if error.is_outcome_unknown() {
         ServeError::Unavailable(format!("cannot claim a new id: {error}"))

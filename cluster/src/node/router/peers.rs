@@ -141,7 +141,7 @@ impl ShardRouter {
         }
     }
 
-    /// Decodes a peer's response to such a request, and merges its log time.
+    /// Decodes a peer's response, and merges the log time that it carries into this node's.
     pub(super) fn decode_response(&self, response: Bytes) -> Result<Bytes, ServeError> {
         let (log_time, response) = peer_request::split_log_time(response);
         self.clocks.log_time().observe(log_time.unwrap_or_default());

@@ -23,7 +23,7 @@ use tokio::time::Instant;
 const QUOTA_ROUND_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of rounds after which the client is asked to retry.
 const QUOTA_ROUNDS_MAX: u32 = 6;
-/// The unit of the delay after a round that another node's round has superseded.
+/// The base delay before a retry, after another node's round has superseded this node's.
 const QUOTA_ROUND_BACKOFF: Duration = Duration::from_millis(3);
 
 /// Returns the demands if a response asks for larger quotas.
@@ -58,7 +58,7 @@ impl ShardRouter {
         let _turn = if let Ok(turn) = self.quota_rounds.try_lock() {
             turn
         } else {
-            // The round in progress may leave enough for this command.
+            // The round in progress may leave enough quota for this command, so retry it before starting another round.
             demands.clear();
             self.quota_rounds.lock().await
         };

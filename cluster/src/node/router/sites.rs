@@ -41,7 +41,7 @@ impl ShardRouter {
         join_all(checks).await.into_iter().all(|rejects| rejects)
     }
 
-    /// The leader and every other reachable replica must reject an empty write.
+    /// Returns whether a shard's leader and every other reachable replica reject an empty write.
     async fn all_replicas_reject_writes(&self, group: GroupId, holders: &[u64], deadline: Instant) -> bool {
         let probe = PeerRequest::CrossShard(Bytes::new());
         let probes = holders.iter().map(|node| self.send_to_node(NodeId(*node), group, &probe));
@@ -54,7 +54,8 @@ impl ShardRouter {
                 Ok(_) | Err(_) => return false,
             }
         }
-        // The pulse is ordered after all writes in flight, and its response carries the leader's log time.
+        // A pulse is a command that only advances time. It is ordered after all writes in flight, and its response
+        // carries the leader's log time.
         let pulse = PeerRequest::Submit(PackedCommand { kind: PULSE, body: Bytes::new() });
         self.request_from_leader(group, &pulse, deadline)
             .await

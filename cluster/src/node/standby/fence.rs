@@ -2,9 +2,9 @@
 //! immediately and records the fence in the cluster directory. A starting node checks before it opens its
 //! listener.
 //!
-//! A fence file proves nothing by itself: the old site may not see the writes of the new one. The proof is the `stopped` file. The directory's
-//! leader writes it after it has verified that every shard rejects writes. It holds a log time later than every write, so a standby that has
-//! reached that time has lost nothing.
+//! A fence file proves nothing by itself: the old site may not see the writes of the new one. The proof is the
+//! `stopped` file. The directory's leader writes it after it has verified that every shard rejects writes. It holds
+//! a log time later than every write, so a standby that has reached that time has lost nothing.
 
 use super::state::{SiteState, cluster_dir};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
@@ -57,8 +57,8 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
     bytes
 }
 
-/// Writes a fence to a cluster's archive and returns it. The write is conditional: if another site has already fenced the
-/// cluster, returns that site's fence.
+/// Writes a fence to a cluster's archive and returns it. The write is conditional: if another site has already
+/// fenced the cluster, returns that site's fence.
 pub(super) fn write_site_fence(
     disk: &dyn Disk,
     cluster: u128,

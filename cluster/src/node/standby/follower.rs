@@ -5,8 +5,9 @@
 //! complete, has each shard's leader append its part, and updates the cluster directory last. All state lives
 //! in the shards, the cluster directory or the archive, so the next leader can resume.
 //!
-//! **Taking over.** The standby writes a fence into the primary's archive, unless it already knows that data would be lost. It keeps applying
-//! the archive until `promotion.rs` allows the takeover. Then the shards accept writes, and last the directory records the takeover.
+//! **Taking over.** The standby writes a fence into the primary's archive, unless it already knows that data would
+//! be lost. It keeps applying the archive until `promotion.rs` allows the takeover. Then the shards accept writes,
+//! and last the directory records the takeover.
 
 mod shard_copy;
 
@@ -63,7 +64,7 @@ pub(crate) struct StandbyReplicator {
     executor: Executor,
     /// See [`crate::NodeEnvironment::followed_archive`].
     archive: Option<Arc<dyn Disk>>,
-    /// If empty, the read positions are reloaded.
+    /// The readers of the primary's logs. If the map is empty, their positions are reloaded.
     logs: SourceLogs,
     /// The time at which new entries last arrived.
     advanced_at: Instant,
@@ -79,7 +80,7 @@ pub(crate) struct StandbyReplicator {
     promotion_blocked: Option<String>,
     /// When progress was last reported to the primary.
     reported_at: Instant,
-    /// The copy that a split of the primary requires next, according to the last read.
+    /// The shard copy that the standby must make next to follow a split of the primary, according to the last read.
     next_copy: Option<SplitCopy>,
     /// The new shard of the split whose outcome the standby is waiting for, and the log time before which all logs are
     /// complete.
@@ -204,7 +205,8 @@ impl StandbyReplicator {
             let parts = read.ok().flatten().map(|round| round.parts).unwrap_or_default();
             return self.start_copy(copy, parts.get(&copy.parent).map_or(&[][..], Vec::as_slice)).await;
         }
-        // The fence is irreversible, so it waits while the takeover is known to lose data.
+        // Fencing the primary is irreversible, so it is postponed while the takeover is known to lose data, unless
+        // the operators have accepted the loss.
         if is_promoted && (self.obstacle.is_none() || standby.accepts_data_loss) {
             self.fence_other_site(&disk, cluster, standby, term).await?;
         }
@@ -269,7 +271,7 @@ impl StandbyReplicator {
         Ok(())
     }
 
-    /// The primary's confirmation of the fence, if it has arrived.
+    /// Returns the log time at which the primary stopped, if its confirmation of the fence has arrived.
     async fn read_primary_stop_time(&self, disk: &Arc<dyn Disk>, cluster: u128) -> Option<u64> {
         let disk = disk.clone();
         self.run_blocking(move || fence::read_stop_time(&*disk, cluster)).await.ok().flatten()
@@ -332,7 +334,7 @@ impl StandbyReplicator {
         Ok(())
     }
 
-    /// Returns each shard's position in the replicated log and the end of its feed.
+    /// Returns each shard's position in the replicated log, and the end position of its change feed.
     async fn fetch_shard_positions(
         &self,
         directory: &Directory,
@@ -343,7 +345,8 @@ impl StandbyReplicator {
         Ok(try_join_all(requests).await?.into_iter().collect())
     }
 
-    /// Has a shard's leader append entries, and returns the shard's new position and feed end.
+    /// Has a shard's leader append entries. Returns the shard's new position in the replicated log, and the end
+    /// position of its change feed.
     async fn append(&self, group: u32, entries: FollowedEntries) -> Result<(u64, String), StandbyError> {
         let request = PeerRequest::Follow(entries.encode());
         let response =
@@ -523,7 +526,7 @@ impl StandbyReplicator {
         }
         let end = || FollowedEntries { entries: Vec::new(), is_end: true };
         try_join_all(directory.all_shard_entries().map(|shard| self.append(shard.group, end()))).await?;
-        // The primary's feed may not know a shard that is still being created.
+        // Omit a shard that a split is still creating, because the primary's change feed may not include it.
         let open = shard_positions.iter().filter(|(group, _)| directory.slot_count(GroupId(**group)) > 0);
         let feeds = open.map(|(group, (_, feed))| format!("{group}:{feed}"));
         let feed = feeds.collect::<Vec<_>>().join(",");

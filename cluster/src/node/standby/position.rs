@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// An older report is from a standby that is down or was decommissioned.
+/// The age at which a progress report expires. An older report is from a standby that is down or was decommissioned.
 const AGE_NS_MAX: u64 = 60_000_000_000;
 
 /// One standby's report. Times are in nanoseconds since 1970.

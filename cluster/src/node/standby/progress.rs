@@ -1,7 +1,7 @@
 //! A standby reports its progress to the primary in `<archive>/<cluster>/standbys/<site name in hex>/progress`.
 //!
-//! The primary shows the reports in its status, and `fen cluster fence` waits for one before a planned switchover. They arrive only if
-//! both sites share the archive. A copy in one direction carries none.
+//! The primary shows the reports in its status, and `fen cluster fence` waits for one before a planned switchover.
+//! They arrive only if both sites share the archive. A copy in one direction carries none.
 
 use super::fence;
 use super::position::StandbyProgressReport;
@@ -35,7 +35,7 @@ pub(super) fn write(
     fence::write(disk, &directory.join(PROGRESS_FILE_NAME), progress, writer)
 }
 
-/// All readable reports. An unreadable one confirms nothing, like a missing one.
+/// Returns all readable reports. An unreadable report is treated as missing.
 fn read_progress_reports(disk: &dyn Disk, cluster: u128) -> Vec<StandbyProgressReport> {
     let directory = cluster_dir(cluster).join(STANDBYS_DIR);
     let sites = log_archive::list_directory(disk, &directory).unwrap_or_default();

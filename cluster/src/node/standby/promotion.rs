@@ -64,7 +64,7 @@ impl PrimaryStateEvidence<'_> {
         }
     }
 
-    /// Whether the standby must make do with what the archive holds now.
+    /// Returns whether the standby should stop waiting for more entries to arrive in the archive.
     pub(super) fn expects_nothing_more(&self, accepts_data_loss: bool) -> bool {
         self.since_fence > self.presumed_down_after()
             && (accepts_data_loss || self.since_activity > self.presumed_down_after())
@@ -94,7 +94,8 @@ impl PrimaryStateEvidence<'_> {
                 "the last {seconds} s of the primary's log have not arrived in the archive"
             ));
         }
-        // This applies even if the activity stops later. Otherwise a link failure would complete the promotion unattended.
+        // The primary kept writing long after the fence. This blocks the promotion even if the writes stop later;
+        // otherwise a link failure would complete the promotion unattended.
         if self.since_fence.saturating_sub(self.since_activity) > timeout {
             let reason = "the primary is still running and has not confirmed the fence, so both sites would accept payments";
             return PromotionDecision::Blocked(reason.to_owned());

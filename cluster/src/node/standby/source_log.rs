@@ -76,7 +76,8 @@ impl ArchivedLogReader {
         self.has_gap.then_some(self.next)
     }
 
-    /// The missing entry, if a later file exists. Without one, the end of the log is merely late.
+    /// Returns the index of the missing entry, if a later file exists. Without a later file there is no gap: the
+    /// end of the log has not arrived yet.
     pub(super) fn gap_before_later_file(&self) -> Option<u64> {
         self.has_later_file.then_some(self.next)
     }
@@ -180,7 +181,7 @@ impl ArchivedLogReader {
         Ok(furthest.map(|(first, last)| LogRange { first, last, time: 0, bytes: 0 }))
     }
 
-    /// Returns the entries that have not been released, each with the earliest cut that includes it.
+    /// Returns the entries that have not been released, each with the earliest log time at which it can be released.
     pub(super) fn buffered_entries(&self) -> impl Iterator<Item = (u64, &CommittedEntry)> {
         self.buffered.iter().scan(self.latest, |latest, entry| {
             *latest = self.entry_log_time(entry).max(*latest);

@@ -1,8 +1,9 @@
 //! Decides how far a standby may advance while the primary splits a shard. See `directory/followed_split.rs`.
 //!
-//! The standby must copy the parent at exactly the entry at which the primary did, and the primary records that entry only
-//! afterwards. So the standby stops where the parent is about to release its customers, until the directory's log shows the
-//! copy or the end of the split. If the primary stops in between, the standby abandons the split.
+//! The standby must copy the parent at exactly the entry at which the primary did, and the primary records that
+//! entry only afterwards. So the standby stops where the parent is about to release its customers, until the
+//! directory's log shows the copy or the end of the split. If the primary stops in between, the standby abandons
+//! the split.
 
 use super::error::SplitObstacle;
 use super::source_log::ArchivedLogReader;
@@ -15,7 +16,7 @@ use std::collections::BTreeMap;
 pub(super) struct SplitConstraints {
     /// The latest log time that the round may include.
     pub(super) limit: Option<u64>,
-    /// The copy that the standby has yet to make.
+    /// The copy of a parent shard that the standby has yet to make.
     pub(super) copy: Option<SplitCopy>,
     /// The new shard of the split whose outcome the standby is waiting for.
     pub(super) awaited: Option<u32>,
@@ -26,7 +27,8 @@ pub(super) struct SplitConstraints {
 }
 
 impl SplitConstraints {
-    /// `abandoned` is the new shard of a split that the primary will never finish.
+    /// Derives the constraints from the entries that have been read but not applied. `abandoned` is the new shard
+    /// of a split that the primary will never finish.
     pub(super) fn from_logs(
         directory: &Directory,
         logs: &BTreeMap<u32, ArchivedLogReader>,
@@ -68,7 +70,8 @@ impl SplitConstraints {
                 outlook.copy = None;
                 outlook.block_at_time(standby.reached, SplitObstacle::Abandoned);
             } else if let Some((time, _)) = parent.find(|(_, entry)| entry.position.index == copy.at) {
-                // The site is then at a consistent cut for as long as the copy takes.
+                // Stop all logs at the time of the parent's entry, so that the site is at a consistent cut for as
+                // long as the copy takes.
                 outlook.limit_to_time(time.max(standby.reached + 1));
             }
         }

@@ -62,7 +62,7 @@ impl SiteState {
         self.is_fence_confirmed.load(Ordering::Relaxed)
     }
 
-    /// See [`fence`].
+    /// Returns the log time of this site's last change, once it is fenced. See [`fence`].
     pub(crate) fn last_change_log_time(&self) -> u64 {
         self.stopped_at.load(Ordering::Relaxed)
     }

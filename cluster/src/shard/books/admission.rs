@@ -106,7 +106,7 @@ impl SlotGuard<'_> {
             let is_splitting = order.act.as_microfinance().is_some() && self.slot_ownership.leaving.is_some();
             return !is_splitting && self.slot_ownership.accepts_writes(order.account_id);
         };
-        // A command need not specify the claim's debtor.
+        // Look up the receivable's debtor, because a command need not specify it.
         let debtor = self.ledger.shard.book().receivables().debtor_of(claim.receivable_id);
         let is_leaving = |account: &AccountId| {
             self.slot_ownership.leaving.as_ref().is_some_and(|leaving| leaving.slots.holds(*account))
@@ -136,8 +136,8 @@ impl SlotGuard<'_> {
         }
     }
 
-    /// Returns whether this shard resolves a pending transfer, if it is open. This includes one that was
-    /// carried over.
+    /// Returns whether this shard is responsible for posting or voiding a pending transfer, or `true` if none is
+    /// open under this id. A reservation that a split has replaced is found under its derived id.
     fn owns_pending(&self, id: TransferId) -> bool {
         let pendings = self.ledger.shard.book().pendings();
         let open = pendings.get(id).or_else(|| pendings.get(step_id(id, Step::Hold)));

@@ -147,7 +147,8 @@ impl ShardLedger {
         Ok(Bytes::new())
     }
 
-    /// Adjusts a user's daily total across all shards: allows a further amount, or returns an unused one.
+    /// Adjusts a user's daily total across all shards: allots a further amount of their daily limit, or releases
+    /// an unused amount.
     pub(super) fn apply_daily_total(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
         let order: DailyLimitCommand = serde_json::from_slice(body).map_err(invalid_entry_error)?;
         let day = self.day_for_daily_totals(proposed_time);
@@ -213,7 +214,7 @@ impl ShardLedger {
         let records = |authoriser: CommandAuthoriser<'_>| authoriser.authorise_records(number, body);
         if number == kind::RESERVE_ON_SOURCE {
             let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
-            // Payments ordered by a book are made by the cluster itself.
+            // Payments that a ledger initiated are submitted by the cluster itself and need no authorisation.
             let is_ordered = events.iter().all(|event| event.flags.contains(LEDGER_INITIATED_FLAG));
             return Ok((!is_ordered).then(|| self.authorize_with_check(callers, records)));
         }
@@ -333,8 +334,9 @@ impl ShardLedger {
         usage_of
     }
 
-    /// Returns the customer whose limits a command sets, and whether they then count as teller-set: a teller
-    /// sets them and the customer had no limits or teller-set ones.
+    /// Returns the customer whose limits a command sets, and whether the limits then count as set by a teller. They
+    /// do if the caller lacks the `Lend` permission, and the customer had either no limits or limits set by a
+    /// teller.
     fn customer_limits_set_by(&self, order: &AgreementOrder) -> Option<(u128, bool)> {
         let AgreementAction::SetCustomer(_) = &order.act else { return None };
         let (principal, customer) =
@@ -490,7 +492,8 @@ impl CommandFacts for ShardLedger {
         }
         let id = order.act.event().unwrap_or(order.id);
         if let Some((event, _)) = loans.order(id, accounts) {
-            // A waiver or write-off counts with what it forgave, and any other change with the amount owed.
+            // The amount of a waiver or write-off is the amount that it forgave. For any other event without an
+            // amount, it is the amount owed.
             let by_effect = || {
                 let view = view_of(event.loan_id)?;
                 let forgiven = view.event_amount(id).filter(|amount| !amount.is_zero());

@@ -1,5 +1,5 @@
-//! A shard as the home of ids: it applies changes to forwarding records, reports where an id's object is, and
-//! keeps the records correct through a split.
+//! A shard's role as the home shard of ids: it applies changes to forwarding records, reports where an id's object
+//! (a loan, receivable or credit decision) is, and keeps the records correct through a split.
 //!
 //! **Invariant.** An object on its id's home shard needs no record. The log therefore orders its creation
 //! against claims from other shards: a claim fails if the object exists, and a creation must be retried if
@@ -59,7 +59,7 @@ impl ShardLedger {
         (owner != OwningCustomer::BANK || self.number == 1).then_some(OwnedId { kind, id, owner })
     }
 
-    /// Returns this shard's knowledge of an id.
+    /// Returns whether this shard has an id's object, a forwarding record for it, or neither.
     pub(crate) fn id_presence(&self, asked: OwnedId) -> IdEntry<IdPresence> {
         if let Some(object) = self.served_object(asked.kind, asked.id) {
             return IdEntry::new(object, IdPresence::Here);

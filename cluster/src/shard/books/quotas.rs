@@ -52,7 +52,7 @@ impl ShardLedger {
         Ok(serde_json::to_vec(&response).map_err(invalid_entry_error)?.into())
     }
 
-    /// Returns the demand of a command for each product with limits.
+    /// Returns, for each product with limits, an upper bound on the usage that a command adds.
     fn quota_demands(&self, number: u16, body: &[u8]) -> Vec<QuotaDemand> {
         let book = self.shard.book();
         if !matches!(number, kind::LOANS | kind::AGREEMENTS)
@@ -97,7 +97,7 @@ impl ShardLedger {
         Ok(products)
     }
 
-    /// Ends the restrictions of [`Self::enforce_quotas`], which no checkpoint contains.
+    /// Removes the restrictions that [`Self::enforce_quotas`] set. They are never part of a checkpoint.
     pub(super) fn lift_quotas(&mut self, products: &[ProductId]) {
         for product in products {
             self.shard.set_remote_usage(*product, [0; 2]);

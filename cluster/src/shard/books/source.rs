@@ -17,7 +17,8 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-/// The step that one event of `out` requires. The corresponding record for the book is returned alongside it.
+/// The action that one event of the `out` command (`RESERVE_ON_SOURCE`) requires. The corresponding record for the
+/// book is returned alongside it.
 #[derive(Clone, Copy)]
 enum SourceStep {
     /// An event that does not cross shards.
@@ -28,7 +29,8 @@ enum SourceStep {
     Reserve(u32),
     /// Posts or voids a cross-shard reservation.
     End,
-    /// The event resolves this transfer, which is still in flight or is created by the same batch.
+    /// The event posts or voids this transfer, which is still in flight or is created by the same batch, so it must
+    /// wait.
     Wait(TransferId),
     /// The payer's spending rule needs the code of the payee's account.
     NeedsCode,
@@ -207,8 +209,8 @@ impl ShardLedger {
             let linked = |event: &Transfer| event.flags.contains(TransferFlags::LINKED);
             let before = index.checked_sub(1).and_then(|before| events.get(before));
             if linked(event) || before.is_some_and(linked) {
-                // A chain must fail with its member, and only the book can do that, so make the reservation
-                // appear missing.
+                // A linked chain must fail as a whole if this event fails. Only the book can fail a chain, so make
+                // the reservation appear missing to it.
                 let pending_id = self.unused_pending_id(event.pending_id);
                 return Ok((SourceStep::Plain, Some(Transfer { pending_id, ..*event })));
             }
@@ -220,8 +222,8 @@ impl ShardLedger {
         Ok((if is_open { SourceStep::End } else { SourceStep::Plain }, Some(end)))
     }
 
-    /// Returns why a cross-shard reservation cannot be posted: it has closed an account, which then accepts
-    /// only its void.
+    /// Returns the rejection status for the post of a cross-shard reservation that has closed an account. Such a
+    /// reservation can only be voided.
     fn closed_account_status(&self, end: &Transfer) -> Option<Status> {
         if !self.shard.book().behaviour().posts_one_record_per_side()
             || !end.flags.contains(TransferFlags::POST_PENDING_TRANSFER)

@@ -97,7 +97,8 @@ impl ShardLedger {
     /// Configures the book with the slots that it serves.
     pub(super) fn apply_slot_ownership(&mut self) {
         let Some(slot_ownership) = &self.slot_ownership else { return };
-        // Nothing expires in a copy until it has taken over. Until then, the parent decides.
+        // No reservation expires in the child's copy until the child has taken over. Until then, the parent decides
+        // how reservations end.
         let deciding = if slot_ownership.shard == self.number {
             slot_ownership.slots_deciding_reservations()
         } else {
@@ -213,8 +214,9 @@ impl ShardLedger {
         Ok(())
     }
 
-    /// Posts transfers that replace previously authorised reservations. They are not checked again, and the
-    /// amounts counted as spent do not change. `counted_times` gives the time at which each was counted.
+    /// Posts transfers that replace previously authorised reservations. They are not checked again, and the amounts
+    /// counted as spent do not change. `counted_times` gives the time at which each original reservation was
+    /// counted as spent.
     fn post_carried_over(
         &mut self,
         proposal: u64,

@@ -64,7 +64,7 @@ impl ShardLedger {
                     matches!(outcome.status, Status::Created | Status::Exists | Status::IdAlreadyFailed)
                         || outcome.status.is_checked_after_id();
                 let leg_decision = if decided { self.leg_decision(transfer.id, leg.id)? } else { None };
-                // A leg whose id is used by another transfer is rejected without a marker of its own.
+                // If another transfer uses the leg's id, the leg is rejected and no record of the rejection is stored.
                 leg_decision.unwrap_or_else(|| LegDecision::new(transfer.id, outcome.status, Amount::ZERO))
             };
             response.extend_from_slice(leg_decision.as_bytes());
@@ -127,8 +127,8 @@ impl ShardLedger {
             {
                 LegDecision::new(requested.id, Status::Created, record.amount)
             }
-            // The id is held by a payment that is itself undecided. It may still fail, and it must if it goes
-            // in the opposite direction, so this payment is not told that it exists.
+            // The id is held by a payment that is itself undecided. That payment may still fail, and it must if it
+            // goes in the opposite direction, so the incoming payment must not get `Exists`.
             None if status.means_id_is_used() && self.is_held_by_undecided_payment(id) => {
                 rejected(Status::IdAlreadyFailed)
             }
@@ -139,8 +139,9 @@ impl ShardLedger {
         })
     }
 
-    /// Burns the contested ids of payments that a split has moved to another shard. Such an id was the only
-    /// reason for rejecting an incoming payment, whose late duplicate would otherwise be credited.
+    /// Marks the `contested` ids as permanently used if a split has moved their payments to another shard. An
+    /// incoming payment was rejected only because such a payment held its id, so a late duplicate of the incoming
+    /// payment would otherwise be credited.
     pub(super) fn burn_moved_ids(&mut self, proposal: u64, contested: &[TransferId]) -> io::Result<()> {
         for id in contested {
             if self.cross_shard_transfers.get(*id).is_none() {
@@ -191,7 +192,7 @@ impl ShardLedger {
     }
 }
 
-/// Returns the rejection status stored in the marker of a leg's id.
+/// Returns the rejection status stored in the marker record that reserves a rejected leg's id.
 fn stored_rejection(marker: &Transfer) -> Status {
     let stored = u16::try_from(marker.user_data_32).ok().and_then(Status::from_number);
     stored.filter(|status| *status != Status::Created).unwrap_or(Status::IdAlreadyFailed)

@@ -105,17 +105,18 @@ pub fn mark_cross_shard(transfer: &Transfer, target: u32) -> Transfer {
     }
 }
 
-/// The bit offset of the payee's account code in the mark, and the flag that indicates its presence.
+/// The bit offset of the payee's account code in the timestamp field of a marked transfer, and the flag that
+/// indicates its presence.
 const PAYEE_CODE_SHIFT: u32 = 32;
 const PAYEE_CODE_KNOWN_BIT: u64 = 1 << 48;
 
-/// Adds the payee's account code to the mark.
+/// Adds the payee's account code to a transfer that is marked as cross-shard.
 pub fn with_payee_code(marked: &Transfer, code: Code) -> Transfer {
     let code = PAYEE_CODE_KNOWN_BIT | u64::from(code.get()) << PAYEE_CODE_SHIFT;
     Transfer { timestamp: Timestamp::new(marked.timestamp.get() | code), ..*marked }
 }
 
-/// Returns the payee's account code, if the mark contains it.
+/// Returns the payee's account code, if the marked transfer carries it.
 pub fn payee_code_of(marked: &Transfer) -> Option<Code> {
     let mark = marked.timestamp.get();
     let code = u16::try_from(mark >> PAYEE_CODE_SHIFT & u64::from(u16::MAX)).ok()?;
@@ -130,9 +131,9 @@ pub fn unmark_cross_shard(transfer: &Transfer) -> Option<(Transfer, u32)> {
     transfer.flags.contains(CROSS_SHARD_FLAG).then_some((original, target))
 }
 
-/// Returns whether a log entry's commands, given as kinds and bodies, are all steps that a `decide` follows. Their clients
-/// are still waiting, so followers need not apply it at once. An `out` is judged by its
-/// first event.
+/// Returns whether a log entry's commands, given as kinds and bodies, are all cross-shard steps that precede a
+/// `decide` step, that is, `out` or `in`. Their clients are still waiting, so followers need not apply the entry at
+/// once. For an `out` command, only the first event is checked.
 pub(crate) fn are_all_pre_decision_steps<'a>(commands: impl Iterator<Item = (u16, &'a [u8])>) -> bool {
     let mut commands = commands.filter(|(number, _)| *number != kind::SET_CALLER).peekable();
     let starts_cross_shard = |body: &[u8]| {
@@ -145,7 +146,7 @@ pub(crate) fn are_all_pre_decision_steps<'a>(commands: impl Iterator<Item = (u16
         })
 }
 
-/// The disposition that accompanies the status of an event in `out`.
+/// The disposition that accompanies the status of each event in the response to an `out` command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub enum EventDisposition {
@@ -161,7 +162,7 @@ pub enum EventDisposition {
     RetryAfterDecision = 4,
     /// Not executed: the transfer that it ends is in the same batch and is no longer in flight.
     RetryNow = 5,
-    /// Not executed: the payer's spending rule needs the payee's account code, which the mark lacks.
+    /// Not executed: the payer's spending rule needs the payee's account code, which the transfer does not carry.
     NeedsCode = 6,
 }
 

@@ -69,7 +69,7 @@ impl AwaitedOutcomes {
     }
 }
 
-/// Executes a batch of `out`. Every result is final or [`EventDisposition::Known`].
+/// Executes a batch of `out` events on the source shard. Every result is final or [`EventDisposition::Known`].
 pub(crate) async fn submit_cross_shard(
     proposer: &Proposer,
     tracker: &CrossShardTracker,
@@ -177,7 +177,8 @@ async fn submit_and_await_final_results(
     Ok(final_results.into_iter().flatten().collect())
 }
 
-/// Adjusts a transfer's result for a caller that is either the first or a retry.
+/// Returns the result for the caller. If an earlier call had already reserved the transfer, the status is changed
+/// to the one that a retry receives.
 fn result_for_caller(result: PackedResult, disposition: EventDisposition) -> PackedResult {
     if disposition != EventDisposition::AlreadyInFlight {
         return result;

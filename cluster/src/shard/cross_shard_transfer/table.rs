@@ -55,7 +55,7 @@ pub struct CrossShardTransfer {
     stage: u8,
     /// Whether an incoming payment was rejected because this one holds its id. From behaviour version 6.
     contested: u8,
-    /// The payer's shard at that time, if it differs from the shard that holds this entry.
+    /// The payer's shard at the time of the request, if it differs from the shard that holds this entry.
     source: [u8; 2],
 }
 
@@ -147,7 +147,7 @@ pub struct CrossShardTable {
     due: VecDeque<(u64, u32)>,
     /// The number of queue entries that are not stale.
     due_len: usize,
-    /// The same number for each target shard, indexed by its number.
+    /// The number of queue entries that are not stale for each target shard, indexed by shard number.
     due_by_target: Vec<usize>,
     last_sequence: u64,
     initiators: RequesterNames,

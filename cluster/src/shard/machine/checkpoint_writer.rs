@@ -1,10 +1,10 @@
 //! Writes a shard's checkpoints in the background. The state machine only copies changed pages between its
 //! jobs.
 //!
-//! **Invariants.** Each page is handed over once, so only one checkpoint runs at a time, and a failed one
-//! stops the state machine. If blocking is not allowed (a simulation has one thread), all pages are collected
-//! first and then written at once. A checkpoint is reported as durable once the records that it allows to retire
-//! have left memory, so that the next one lists them.
+//! **Invariants.** Each page is handed over once, so only one checkpoint runs at a time, and a failed one stops the
+//! state machine. If blocking is not allowed (a simulation has one thread), all pages are collected first and then
+//! written at once. A finished checkpoint allows inactive records to be retired, that is, evicted from memory. It
+//! is reported as durable only after that, so that the next checkpoint lists them.
 
 use crate::shard::customer_records::{self, CustomerRecords};
 use crate::shard::id_records;
@@ -38,7 +38,7 @@ struct CheckpointJob {
     chunk: u32,
     extra_pages: Vec<(PageId, Vec<u8>)>,
     forwarding: PageChanges,
-    /// Encoded by the writer, because they can be large.
+    /// The customer records. The writer encodes them, because they can be large.
     customers: CustomerRecords,
     work: Receiver<CheckpointWork>,
     done: Sender<io::Result<Arc<Generation>>>,
@@ -54,7 +54,7 @@ struct CheckpointInProgress {
     /// The job, held back until all pages are collected if blocking is not allowed.
     job: Option<Box<CheckpointJob>>,
     done: Receiver<io::Result<Arc<Generation>>>,
-    /// The finished checkpoint, while records are retired to it.
+    /// The finished checkpoint, kept here while the inactive records that it stores are evicted from memory.
     generation: Option<Arc<Generation>>,
 }
 

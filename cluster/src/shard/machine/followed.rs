@@ -1,5 +1,5 @@
-//! A shard on a standby site. Its own log holds the entries of the followed log unchanged, with their
-//! timestamps and log times.
+//! A shard on a standby site. Its own log holds the entries of the followed log, which is the primary site's log of
+//! the same shard. They are unchanged, with their timestamps and log times.
 //!
 //! **Invariants.** Each followed entry is applied once and in order; a duplicate is skipped. While a log is
 //! followed nothing else changes the ledger, and no followed entry is applied after the one that ends

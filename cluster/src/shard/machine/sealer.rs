@@ -41,7 +41,7 @@ pub(super) struct ChunkSealer {
     /// log.
     backlog: VecDeque<Arc<Chunk>>,
     disk_space: DiskSpace,
-    /// The first chunk of the current checkpoint. Index runs are merged up to it.
+    /// The first journal chunk that the current checkpoint does not depend on. Index runs are merged up to it.
     checkpoint_chunk: Arc<AtomicU32>,
 }
 

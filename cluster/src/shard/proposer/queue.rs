@@ -3,13 +3,13 @@
 //! A step completes work that was already admitted. If steps waited behind all new commands, an overloaded shard
 //! would delay them beyond their timeout, and the retries of the waiting clients would keep it overloaded.
 //!
-//! **Invariant.** While both queues have commands, steps get [`CROSS_SHARD_STEP_WEIGHT`] bytes of the log for each byte of
-//! clients' commands, so neither queue starves. Each queue is served in order.
+//! **Invariant.** While both queues have commands, steps get [`CROSS_SHARD_STEP_WEIGHT`] bytes of the log for each
+//! byte of clients' commands, so neither queue starves. Each queue is served in order.
 
 use tokio::sync::mpsc;
 
-/// The steps of a transfer take 1.4 times the bytes of the command that starts it. The rest is for shards that
-/// receive more than they send.
+/// The log bytes that steps get for each byte of clients' commands. The steps of a transfer take 1.4 times the
+/// bytes of the command that starts it. The margin is for shards that receive more transfers than they send.
 const CROSS_SHARD_STEP_WEIGHT: usize = 4;
 /// The fixed cost of a command, in bytes.
 const COMMAND_OVERHEAD_BYTES: usize = 128;

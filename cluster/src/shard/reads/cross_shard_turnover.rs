@@ -51,8 +51,8 @@ pub(super) fn exclude_internal_steps(
     steps.subtract_from(past, turnovers)
 }
 
-/// How a leg is treated: for the payee it represents the transfer, but for everyone else the source's post
-/// does.
+/// Whether the turnover includes the target shard's leg of a cross-shard transfer. For the payee, the leg
+/// represents the transfer. For everyone else, the post on the source shard does.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LegHandling {
     Count,

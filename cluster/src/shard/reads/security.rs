@@ -20,7 +20,8 @@ impl ShardReader<'_> {
                 .collect::<Option<Vec<Vec<AgreementOrder>>>>()
         });
         let mut replies = replies.await?.ok_or(ServeError::Busy)?.concat();
-        // Only an outbox can be longer, and it keeps what is not delivered.
+        // Only the contents of an outbox can exceed the limit, and the outbox keeps the messages that are not
+        // delivered.
         replies.truncate(AGREEMENT_ORDERS_MAX);
         Ok(Bytes::from(AgreementCommand::Orders(replies).encode()))
     }

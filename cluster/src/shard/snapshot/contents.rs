@@ -22,7 +22,7 @@ const PAGE_ID_BYTES: usize = 24;
 /// A snapshot's contents list. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct SnapshotContents {
-    /// The checkpoint's header, including the log mark.
+    /// The checkpoint's header, including its log position and membership.
     pub(crate) header: Bytes,
     /// The segments of the sealed journal, in order.
     pub(crate) segments: Vec<SegmentPart>,

@@ -7,8 +7,8 @@ use fen_api::{records, wire};
 use fen_book::clearing::{Step, clearing_account, is_clearing, step_id};
 use fen_book::{AccountSlot, Amount};
 
-/// The clearing accounts of a shard. Accounts are opened in slot order and never removed, so each slot is
-/// scanned only once.
+/// The positions (`AccountSlot`) of a shard's clearing accounts in its account table. Accounts are only appended to
+/// that table, so each position is scanned only once.
 #[derive(Default)]
 pub(crate) struct ClearingAccountSlots {
     scanned: u32,
@@ -30,7 +30,7 @@ impl ClearingAccountSlots {
         let accounts = books.shard().book().accounts();
         let part = |slot: &AccountSlot| records::account_message(&books.account_view(*accounts.get(*slot)));
         wire::PictureCut {
-            // Zero means that no data is reported.
+            // The clock is at least 1, because zero means that no data is reported.
             clock: books.shard().book().clock().get().max(1),
             accounts: self.slots.iter().map(part).collect(),
             steps: books

@@ -53,9 +53,9 @@ pub(crate) fn decode_snapshot_contents(bytes: Bytes) -> io::Result<SnapshotConte
 
 /// Turns a snapshot of one shard into the start of another shard's log.
 pub(crate) trait SnapshotRewrite {
-    /// Returns the mark that replaces the snapshot's.
+    /// Returns the log position and membership that replace the snapshot's.
     fn mark(&self) -> &SnapshotMark;
-    /// Changes a page of the snapshot with this header, or rejects the snapshot.
+    /// Modifies a page of the snapshot in place, or rejects the snapshot. `header` is the snapshot's checkpoint header.
     fn rewrite(&self, id: PageId, page: &mut [u8], header: &[u8]) -> io::Result<()>;
 }
 
@@ -82,7 +82,7 @@ pub(crate) fn unpack_snapshot(
     let tables = contents.pages.iter().map(|page| page.id.table);
     let mut draft = checkpoint::draft(&mut store, tables).map_err(from_checkpoint_error)?;
     let mut page = vec![0; PAGE_BYTES];
-    // A corrupt page is rejected below, before the draft is finished.
+    // If this page is corrupt, the hash check below rejects it before the new checkpoint is completed.
     if let Some(index) = contents.pages.iter().position(|page| page.id.table == Table::Behaviour.number()) {
         content.read(offset + (index * PAGE_BYTES) as u64, &mut page)?;
         checkpoint::select_page_format(&mut draft, &page);

@@ -1,8 +1,10 @@
-//! Repeats a lost shard's side of the cross-shard transfers that the other shards have, with the ordinary step commands.
+//! Applies a lost shard's side of the cross-shard transfers that the other shards have recorded, with the ordinary
+//! step commands.
 //!
-//! A side cannot be repeated if it depended on something that was lost, such as a new account or a deposit within the
-//! shard. A suspense account then takes the customer's place, so that the clearing accounts balance. A rejection burns
-//! the transfer's id, so every attempt starts from a fresh copy of the ledger, until one has no rejection.
+//! A side cannot be applied again if it depended on something that was lost, such as a new account or a deposit
+//! within the shard. A suspense account then takes the customer's place, so that the clearing accounts balance. A
+//! rejection makes the transfer's id unusable, so every attempt starts from a fresh copy of the ledger, until one
+//! has no rejection.
 //!
 //! An outgoing reservation on a suspense account is voided unless it was posted. Its customer cannot post it, and on a
 //! split shard it would never expire, because no slot owns it.
@@ -151,7 +153,8 @@ pub(super) fn plan_reconciliation(
 
 struct ReconciliationAttempt<'a> {
     books: ShardLedger,
-    /// The transfers that earlier attempts could not repeat.
+    /// The transfers that earlier attempts could not apply, each with the suspense account to use and the status of
+    /// the rejection.
     substitutes: &'a BTreeMap<TransferId, (AccountId, Status)>,
     commands: Vec<PackedCommand>,
     transfers: Vec<RecoveredTransfer>,
@@ -162,7 +165,7 @@ fn rejected_step_error(step: &str, id: TransferId) -> io::Error {
     io::Error::other(format!("the recovered shard does not accept the step `{step}` of transfer {id}"))
 }
 
-/// Returns a transfer with a fixed amount.
+/// Returns the transfer with this exact amount and without its balancing flags.
 fn with_fixed_amount(transfer: &Transfer, amount: Amount) -> Transfer {
     Transfer { amount, flags: transfer.flags.without(BALANCING_FLAGS), ..*transfer }
 }

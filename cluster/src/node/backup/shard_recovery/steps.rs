@@ -7,7 +7,8 @@
 //! | `decide`, accepted | received the transfer |
 //! | `ended` | posted or voided the leg of that shard's reservation |
 //!
-//! Each of these has a later log time than its cause, so earlier entries need no attention.
+//! Each of these entries has a later log time than the lost shard's step that caused it, so earlier entries can be
+//! ignored.
 
 use crate::directory::Directory;
 use crate::entry_batch::{self, PackedCommand};
@@ -21,16 +22,17 @@ use fen_raft::{EntryBatch, GroupId, LogPosition, ResponseRecipient, StateMachine
 use std::io;
 use zerocopy::FromBytes;
 
-/// A step of the lost shard. Pairs name the source and the target of the clearing account.
+/// A cross-shard step that the lost shard took. `pair` holds the source and target shards, which identify the
+/// clearing account.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ObservedStep {
-    /// It received a transfer. Without an amount, the sender is still waiting for the decision.
+    /// The lost shard received a transfer. `amount` is `None` if the source shard is still waiting for the decision.
     Received { pair: (u32, u32), transfer: Transfer, amount: Option<Amount> },
-    /// It ended the leg of another shard's reservation.
+    /// The lost shard posted or voided the leg of another shard's reservation.
     EndedLeg { pair: (u32, u32), end: LegEnd },
-    /// It sent a transfer, of which the target accepted this amount.
+    /// The lost shard sent a transfer, of which the target shard accepted `amount`.
     Sent { target: u32, transfer: Transfer, amount: Amount },
-    /// It ended a reservation of its own, if the id is that of one.
+    /// The lost shard posted or voided a reservation, if the id belongs to one of its own.
     Ended(LegEnd),
 }
 
@@ -76,7 +78,7 @@ impl<'a> StepCollector<'a> {
             return machine.apply(position, batch, ResponseRecipient::Discard).map(drop);
         }
         let commands = entry_batch::unpack_entry_batch(batch.body.clone()).map_err(io::Error::other)?;
-        // These commands remove the transfers that they refer to.
+        // Inspect the commands before they are applied, because they remove the open transfers that they refer to.
         for command in &commands {
             self.add_steps_from_outcomes(machine.books(), command, time);
         }

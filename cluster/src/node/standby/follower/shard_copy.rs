@@ -1,7 +1,8 @@
-//! The follower's part in a split: it holds the parent at one entry until a quorum of the new shard has its copy.
+//! A standby's part in a split: it pauses the parent shard at one log entry until a quorum of the new shard's
+//! replicas has a copy of the parent.
 //!
-//! Each node of the parent copies its own replica (`server.rs`). All copies are identical, so none of these nodes is
-//! essential. A node that misses the moment receives a snapshot later.
+//! Each node of the parent copies its own replica (`server.rs`). All copies are identical, so none of these nodes
+//! is essential. A node that makes no copy during the pause receives a snapshot later.
 
 use super::{ROUND_TIMEOUT, StandbyReplicator, split_into_chunks};
 use crate::directory::{DirectoryChange, SiteChange, SplitCopy};
@@ -12,7 +13,7 @@ use fen_raft::{CommittedEntry, GroupId};
 use tokio::time::Instant;
 
 impl StandbyReplicator {
-    /// Applies the parent's entries up to the copy, and has its nodes make the copy.
+    /// Applies the parent's entries up to the one at which the primary copied it, and has its nodes make the copy.
     pub(super) async fn start_copy(
         &self,
         copy: SplitCopy,
@@ -34,7 +35,7 @@ impl StandbyReplicator {
             .await
     }
 
-    /// Waits until the new shard has a leader, which needs a quorum of copies, and releases the parent.
+    /// Waits until the new shard has a leader, which needs a quorum of copies, and lets the parent resume.
     pub(super) async fn finish_copy(&self, group: u32) -> Result<(), StandbyError> {
         let position = self.append(group, FollowedEntries::default()).await;
         position.map_err(|error| StandbyError::CopyIncomplete(Box::new(error)))?;

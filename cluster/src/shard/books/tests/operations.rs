@@ -1,10 +1,10 @@
 //! **A table-driven test of every operation under every condition**, on one book, on two shards, and across a
 //! shard split.
 //!
-//! [`ACTIONS`] lists the operations that the bank supports. [`EXPECTED_STATUS_RULES`] lists the conditions that block them, with
-//! the relevant rule from the manual (`docs/accounts.md`, `receivables.md`, `loans.md`, `deposits.md`). An
-//! operation that matches no row succeeds. [`expected_changes`] gives the expected effect on all parties.
-//! None of this is recorded from a run.
+//! [`ACTIONS`] lists the operations that the bank supports. [`EXPECTED_STATUS_RULES`] lists the conditions that
+//! block them, with the relevant rule from the manual (`docs/accounts.md`, `receivables.md`, `loans.md`,
+//! `deposits.md`). An operation that matches no row succeeds. [`expected_changes`] gives the expected effect on all
+//! parties. None of this is recorded from a run.
 //!
 //! After each cell, the operation is sent again, which must have no effect. If it is reversible, it is
 //! reversed, which must restore the earlier state. All views of history must then agree (`history_views`). A

@@ -73,8 +73,8 @@ where
 }
 
 impl Proposer {
-    /// Proposes followed entries. Returns the shard's last entry of the followed log (0 if it follows none)
-    /// and the end of its feed.
+    /// Proposes entries of the primary's log. Returns the index of the last such entry that the shard has applied
+    /// (0 if it follows no log), and the end position of its change feed.
     pub(crate) async fn propose_followed_entries(&self, request: Bytes) -> Result<Bytes, ServeError> {
         let malformed = || ServeError::Rejected("malformed entries of the followed log".to_owned());
         let FollowedEntries { mut entries, is_end } =

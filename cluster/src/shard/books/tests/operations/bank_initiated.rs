@@ -9,7 +9,7 @@ use fen_book::reversal::reversal_id;
 fn close_days_through(fixture: &mut OperationFixture, day: &str) {
     fixture.run_day_end_through(day);
     assert_eq!(fixture.pay_pending_receivables(), None);
-    // A chunk ends with the day on which it orders payments.
+    // A day-end command stops after a day on which it initiates payments, so run it again.
     fixture.run_day_end_through(day);
 }
 

@@ -17,8 +17,8 @@ const DOLLAR_POSITION: AccountId = AccountId::new((u64::MAX as u128) << 64 | 3);
 const USD_LEDGER: LedgerCode = LedgerCode::new(840);
 const LAST_CLOSED_DAY: &str = "2026-01-20";
 
-/// The ids of the prerequisite and of the operation under test. Circumstances use the ids that follow the
-/// former.
+/// The ids of the prerequisite and of the operation under test. The requests that establish a condition use the ids
+/// after `PREREQUISITE_ID`.
 pub(super) const PREREQUISITE_ID: u128 = 1_000;
 pub(super) const TESTED_OPERATION_ID: u128 = 2_000;
 
@@ -365,7 +365,7 @@ impl OperationFixture {
         self.send_expecting_created(r#"{"op":"set_limits","events":[{"account_id":"ANNA","limit":"1000"}]}"#);
     }
 
-    /// Establishes a circumstance. Returns `false` if the rules forbid it because it would strand something
+    /// Establishes a condition for Anna. Returns `false` if the rules forbid it because it would strand something
     /// that is still open.
     pub(super) fn establish_condition(
         &mut self,

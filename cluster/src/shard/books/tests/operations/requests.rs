@@ -1,8 +1,8 @@
 //! The request for each operation, in the JSON of `fen exec`: its prerequisites, the operation itself, and
 //! its reversal.
 //!
-//! [`actions_for_command`], [`actions_for_agreement`] and [`actions_for_loan_event`] map everything that the log can carry to
-//! operations, so a new command or event does not compile until it is listed there.
+//! [`actions_for_command`], [`actions_for_agreement`] and [`actions_for_loan_event`] map everything that the log
+//! can carry to operations, so a new command or event does not compile until it is listed there.
 
 use super::fixture::{EXCHANGE_DOLLAR_AMOUNT, OPERATION_AMOUNT, PREREQUISITE_ID, TESTED_OPERATION_ID};
 use super::*;
