@@ -73,3 +73,34 @@ async fn merged_requests_keep_their_results_and_callers() {
     }
     assert_eq!(test_cluster.balance(anna).await, 60);
 }
+
+/// Each request is split by shard, so its parts join different merged commands.
+#[tokio::test]
+async fn requests_that_span_shards_keep_their_results_and_are_idempotent() {
+    const CUSTOMERS: u64 = 12;
+    let test_cluster = TestCluster::bootstrap(3, None).await;
+    let accounts: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
+    test_cluster.open_accounts(&[&accounts[..], &[BANK]].concat()).await;
+    // Request `n` has one event per customer. Event `n` is an overdraft, and the others are deposits.
+    let request = |number: usize| -> Vec<Transfer> {
+        let event = |(index, account): (usize, &_)| {
+            let id = (100 * (number + 1) + index) as u128;
+            if index == number { pay(id, *account, BANK, 1_000) } else { pay(id, BANK, *account, 1) }
+        };
+        accounts.iter().enumerate().map(event).collect()
+    };
+    let requests: Vec<Vec<Transfer>> = (0..accounts.len()).map(request).collect();
+    for (node, deposit, overdraft) in
+        [(0, Status::Created, Status::ExceedsCredits), (1, Status::Exists, Status::IdAlreadyFailed)]
+    {
+        let responses = submit_together(&test_cluster, node, &requests).await;
+        for (number, (statuses, _)) in responses.into_iter().enumerate() {
+            let mut expected = vec![deposit; accounts.len()];
+            expected[number] = overdraft;
+            assert_eq!(statuses, expected, "request {number} to node {node}");
+        }
+    }
+    for account in accounts {
+        assert_eq!(test_cluster.balance(account).await, u128::from(CUSTOMERS - 1));
+    }
+}
