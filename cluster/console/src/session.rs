@@ -65,7 +65,7 @@ pub(crate) struct Session {
     pub(crate) lookups: Arc<AggregateCache>,
     /// Recently viewed customers.
     pub(crate) recent_customers: Arc<RecentCustomers>,
-    /// See [`PostedForm::response_if_already_processed`](crate::posted::PostedForm::already_processed).
+    /// See [`PostedForm::response_if_already_processed`](crate::posted::PostedForm::response_if_already_processed).
     pub(crate) done_forms: Arc<SubmittedForms>,
     /// See [`Session::has_permission`].
     pub(crate) permissions: Permissions,

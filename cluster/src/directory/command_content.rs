@@ -1,4 +1,4 @@
-//! The content of a client's command: how the gateway authorises it, what it [touches](crate::touched) and
+//! The content of a client's command: how the gateway authorises it, what it [affects](crate::command_subjects) and
 //! changes in the cluster directory, its human-readable description, and the form in which a proposal stores
 //! it until maker-checker approval.
 //!

@@ -23,8 +23,8 @@ use fen_book::{Behaviour, BusinessDate, LedgerCode};
 const DAYS_PER_YEAR_MAX: i32 = 366;
 
 /// The end of the message that rejects a standing instruction. It is appended to "the role of NAME does not reach".
-const DAILY_LIMIT_MESSAGE: &str = "so far on one of its days, with what else is submitted for that day: submit each payment as a \
-     payment file, for approval by a second user";
+const DAILY_LIMIT_MESSAGE: &str = "the total of all payments on one of this instruction's due dates: submit each \
+     payment as a payment file, for approval by a second user";
 
 /// The part of its submitter's daily limit that a file uses once it is registered.
 pub(super) struct FileDailyLimitUsage {

@@ -44,7 +44,7 @@ pub(crate) fn registry_entry_batch(timestamp: u64, command: &[u8]) -> EntryBatch
 }
 
 /// The tag of a registry command preceded by the entry's log time. Used since
-/// [`log_time::LOG_TIME_BEHAVIOUR_MIN`](crate::log_time::SINCE).
+/// [`log_time::LOG_TIME_BEHAVIOUR_MIN`](crate::log_time::LOG_TIME_BEHAVIOUR_MIN).
 const FILE_REGISTRY_TIMED_TAG: u8 = 1;
 
 /// The tag of a registry command preceded by the log time and the requester. Used since
@@ -52,7 +52,7 @@ const FILE_REGISTRY_TIMED_TAG: u8 = 1;
 const FILE_REGISTRY_REQUESTER_TAG: u8 = 3;
 
 /// The tag of an entry batch that only advances the log time, which follows the tag. Used since
-/// [`log_time::LOG_TIME_BEHAVIOUR_MIN`](crate::log_time::SINCE).
+/// [`log_time::LOG_TIME_BEHAVIOUR_MIN`](crate::log_time::LOG_TIME_BEHAVIOUR_MIN).
 pub(crate) const IDLE_ENTRY_TAG: u8 = 2;
 
 /// Like [`registry_entry_batch`], with a log time.
@@ -615,7 +615,7 @@ mod tests {
                 |rejection| rejection.split(':').nth(1).unwrap().trim().to_owned(),
             )
         };
-        let over_limit = "the role of person/li does not reach so far on one of its days, with what else is submitted for that day";
+        let over_limit = "the role of person/li does not reach the total of all payments on one of this instruction's due dates";
         assert_eq!(instruct("A", 200, 1_000, None), "created");
         assert_eq!(instruct("B", 101, 10, None), over_limit, "the instructions overlap years later");
         assert_eq!(instruct("B", 101, 10, Some(999)), "created");

@@ -184,7 +184,7 @@ async fn file_above_submitter_limit_needs_approval() {
         let every_day = ["--every", "day", "--from", "2099-01-01"];
         bank.fen("tom", &[&["batch", "standing", "create", "standing.csv"][..], &every_day].concat())
     });
-    let is_rejected = |reply: &String| reply.contains("does not reach so far on one of its days");
+    let is_rejected = |reply: &String| reply.contains("does not reach the total of all payments");
     assert_eq!(created.each_ref().map(is_rejected), [false, true, false], "{created:?}");
 }
 

@@ -247,7 +247,7 @@ impl PaymentStore {
         Ok(self.files.journal.expired_segments_end(before_ms))
     }
 
-    /// Deletes the values before an [`expired_end`](Self::expired_end), except those with the `needed` keys. It blocks.
+    /// Deletes the values before an [`Self::expired_journal_end`], except those with the `needed` keys. It blocks.
     pub(crate) fn delete_expired_values(
         &self,
         expired_end: u64,

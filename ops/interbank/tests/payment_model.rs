@@ -1,4 +1,4 @@
-//! Checks the life cycle of one payment exhaustively, with the engine's own [`step`] function.
+//! Checks the life cycle of one payment exhaustively, with the engine's own [`next_state`] function.
 //!
 //! The environment is written independently of the engine:
 //! - The **ledger** executes each transfer id once and remembers a rejection. It may reject any posting on a

@@ -15,10 +15,10 @@ pub enum BatchError {
     #[error("invalid opening record size")]
     OpeningSize,
     /// A limit change record has the wrong size.
-    #[error("a limit's size")]
+    #[error("invalid limit record size")]
     LimitSize,
     /// A transfer record has the wrong size.
-    #[error("a transfer's size")]
+    #[error("invalid transfer record size")]
     TransferSize,
     /// An account that spans all shards is opened with a limit or a balance.
     #[error(

@@ -11,7 +11,7 @@
 //! | 2 | see [`Behaviour::SECOND`] |
 //! | 3 | interest-bearing deposits: products, accounts under a product, postings at day-end; spending rules and holds; receivables |
 //! | 4 | see [`Behaviour::FOURTH`] |
-//! | 5, 6 | one named rule per change, in `behaviour/payments.rs`, `deposits.rs`, `loans.rs` and `cluster.rs` |
+//! | 5, 6 | one named rule per change, in `behaviour/payments.rs`, `deposits.rs`, `loans.rs`, `collections.rs` and `cluster.rs` |
 //!
 //! **Activation.** A ledger in a data directory writes [`Command::Behave`](crate::Command::Behave) before the
 //! first command from a newer release. A cluster activates a version with `fen cluster upgrade` once every

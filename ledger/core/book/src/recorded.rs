@@ -2,7 +2,7 @@
 //!
 //! An account's pending balances also include payments in flight to other shards, which get their records
 //! only once the payee's shard has decided. History does not contain these, so an opening balance, and
-//! anything else that is reconciled against records, uses [these totals](RecordedSums::recorded_balances)
+//! anything else that is reconciled against records, uses [these totals](RecordedReservationTotals::recorded_balances)
 //! instead. The recorded reservations are the ones summed because they are few and long-lived, while
 //! in-flight payments start and finish by the thousand.
 //!

@@ -63,7 +63,7 @@ pub struct DecisionRequest<'r> {
     pub features: &'r FeatureValues,
     /// Whether all applications must be referred for manual review.
     pub is_stopped: bool,
-    /// Whether the ledger reports that the policy's [`Sandbox`](crate::TrialApprovalLimits) has no capacity for
+    /// Whether the ledger reports that the policy's [`TrialApprovalLimits`](crate::TrialApprovalLimits) has no capacity for
     /// this application.
     pub is_sandbox_full: bool,
     /// The signed records that supplied features.

@@ -46,7 +46,7 @@ hash! {
 }
 
 hash! {
-    /// The BLAKE3 hash of the features on which a decision was based. See [`Schema`](crate::FeatureSchema).
+    /// The BLAKE3 hash of the features on which a decision was based. See [`FeatureSchema`](crate::FeatureSchema).
     FeaturesHash
 }
 

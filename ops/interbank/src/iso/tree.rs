@@ -4,7 +4,7 @@ use super::error::ReadErrorKind;
 use fen_payments::iso::xml::{XmlReader, XmlToken};
 use fen_payments::reason::FileError;
 
-/// A range of [`XmlTree::pack_messages`].
+/// A range of [`XmlTree::buffer`].
 #[derive(Clone, Copy, Default)]
 struct BufferRange {
     start: u32,

@@ -9,9 +9,8 @@ rules! {
     rejects_expired_spending_rules since FOURTH;
     /// When a spending rule ends, held or reserved funds are transferred later rather than with the remainder.
     defers_held_remainders since FOURTH;
-    /// Postings by the bank, amounts owed and payments in another currency do not count as spending; the members of
-    /// a chain count sequentially. Releasing a reservation that predates a limit or rule does not reduce the amount
-    /// spent under it; pending credits count towards the customer's balance.
+    /// Postings by the bank, amounts owed and payments in another currency do not count as spending. Releasing a
+    /// reservation that predates a limit or rule does not reduce the amount spent under it.
     counts_spending_by_origin since FIFTH;
     /// Each member of a linked chain is checked against the spending of the members before it.
     counts_chain_members_sequentially since FIFTH;
@@ -20,8 +19,7 @@ rules! {
     /// A new spending rule starts with nothing spent, and the account for its remaining balance may be on another
     /// shard.
     resets_spending_with_new_rule since FIFTH;
-    /// Reservations are preserved; the balance that remains when a spending rule ends can also be paid to an
-    /// account on another shard.
+    /// The balance that remains when a spending rule ends can also be paid to an account on another shard.
     pays_remainders_across_shards since FIFTH;
     /// A reversal ignores limits, rules, holds and states, and the reversed payment no longer counts as
     /// spending.

@@ -1,6 +1,6 @@
 //! Loans: the agreed terms, the events, and the state derived from both.
 //!
-//! [`LoanLifecycle::fold`](life::Life::fold) is the reference definition. From a
+//! [`LoanLifecycle::fold`](lifecycle::LoanLifecycle::fold) is the reference definition. From a
 //! [`Contract`](contract::Contract) and its [`Event`](event::Event)s it computes every instalment as of a
 //! date. Everything else in the book (postings, classification, day-end) is derived from that state and
 //! tested against it. `compact` computes the same results for ordinary loans from a fixed-size record.

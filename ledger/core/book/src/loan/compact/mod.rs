@@ -334,7 +334,7 @@ impl<'a> CompactLoan<'a> {
     }
 
     /// Returns the next day on which the position changes without an event; see
-    /// [`next_change_date`](super::position::next_change).
+    /// [`next_change`](super::position::next_change).
     pub(crate) fn next_change_date(&self) -> Option<Day> {
         let as_of = self.compact.as_of;
         let billed = self.rows.iter().map(|row| row.due).find(|due| *due > as_of);

@@ -59,8 +59,8 @@ impl LoanRegister {
         })
     }
 
-    /// Returns the loans that are neither retired nor moved to another shard. These include every loan of this
-    /// shard with an outstanding amount.
+    /// Returns the loans that are neither retired nor moved to another shard. These include every open loan of
+    /// this shard, but not necessarily those that are sold or charged off.
     pub(crate) fn active_slots(&self) -> impl Iterator<Item = LoanSlot> {
         self.records
             .resident_records()
