@@ -75,7 +75,8 @@ pub struct ShardEntry {
     /// The group's number, from 1.
     pub group: u32,
     /// The nodes that bootstrapped the group. Its current membership is stored in the group itself.
-    pub founders: Vec<u64>,
+    #[serde(rename = "founders")]
+    pub bootstrap_nodes: Vec<u64>,
     /// All nodes that have a replica or are about to get one.
     pub holders: Vec<u64>,
     /// The desired voters.
@@ -83,8 +84,8 @@ pub struct ShardEntry {
     pub wanted: Vec<u64>,
     /// The number of the cluster directory's products, counted from the first, that are registered in the
     /// shard's product catalog.
-    #[serde(default)]
-    pub shelved: usize,
+    #[serde(default, rename = "shelved")]
+    pub registered_product_count: usize,
     /// Whether the shard started from a copy of another shard's ledger. Its group is then never bootstrapped,
     /// but grows from that copy.
     #[serde(default)]
@@ -111,11 +112,11 @@ pub struct ShardSplit {
     pub(crate) is_releasing: bool,
     /// The position in the parent's log at which it released those customers. The copy must reach this
     /// position.
-    #[serde(default)]
-    pub let_go_at: Option<u64>,
+    #[serde(default, rename = "let_go_at")]
+    pub released_at: Option<u64>,
     /// Whether all replicas of the new shard are in place, so that it survives the loss of any one.
-    #[serde(default)]
-    pub is_whole: bool,
+    #[serde(default, rename = "is_whole")]
+    pub is_fully_replicated: bool,
     /// The last entry of the parent's log that the copy contains. Recorded from behaviour version 6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) copied_at: Option<u64>,
@@ -172,11 +173,11 @@ pub struct Directory {
     #[serde(default, rename = "birth")]
     pub shard_split: Option<ShardSplit>,
     /// The highest number of an aborted shard. It is never reused.
-    #[serde(default)]
-    given_up: u32,
+    #[serde(default, rename = "given_up")]
+    highest_aborted_shard: u32,
     /// The desired voters of the cluster directory's own group.
-    #[serde(default)]
-    pub keepers: Vec<u64>,
+    #[serde(default, rename = "keepers")]
+    pub directory_voters: Vec<u64>,
     /// Nodes that are being removed.
     #[serde(default)]
     pub leaving: BTreeSet<u64>,
@@ -242,8 +243,8 @@ impl Directory {
                 shard.wanted.clone_from(&shard.holders);
             }
         }
-        if self.keepers.is_empty() {
-            self.keepers = self.nodes.keys().copied().collect();
+        if self.directory_voters.is_empty() {
+            self.directory_voters = self.nodes.keys().copied().collect();
         }
     }
 
@@ -270,7 +271,7 @@ impl Directory {
 
     /// Returns the number of the next shard.
     pub fn next_shard_number(&self) -> u32 {
-        self.all_shard_entries().last().map_or(0, |shard| shard.group).max(self.given_up) + 1
+        self.all_shard_entries().last().map_or(0, |shard| shard.group).max(self.highest_aborted_shard) + 1
     }
 
     /// Returns whether transfers may pass through clearing accounts. A split converts some reservations even if

@@ -120,7 +120,8 @@ impl NodeContext {
         groups.sort_by_key(|group| group.group);
         for group in &mut groups {
             let shard = directory.shard_entry(GroupId(group.group));
-            group.wanted = shard.map_or_else(|| directory.keepers.clone(), |shard| shard.wanted.clone());
+            group.wanted =
+                shard.map_or_else(|| directory.directory_voters.clone(), |shard| shard.wanted.clone());
             group.slots = directory.slot_count(GroupId(group.group));
             for lag in &mut group.lags {
                 lag.is_silent = self.router.clocks().is_unresponsive(lag.node);
@@ -150,7 +151,7 @@ impl NodeContext {
             split: directory.shard_split.as_ref().map(|split| wire::SplitStatus {
                 shard: split.shard.group,
                 parent: split.parent,
-                blocks_customers: split.let_go_at.is_some(),
+                blocks_customers: split.released_at.is_some(),
             }),
         }
     }

@@ -475,14 +475,14 @@ impl ShardStarter {
                 Some((NodeId(*node), Peer { address: entry.peer_address.clone() }))
             };
             let voters: Option<Members> = shard_split.copying_nodes().iter().map(peer).collect();
-            let (Some(at), Some(voters)) = (shard_split.let_go_at, voters) else { return Ok(false) };
+            let (Some(at), Some(voters)) = (shard_split.released_at, voters) else { return Ok(false) };
             (at, SnapshotMark::initial(&voters))
         } else {
             (0, SnapshotMark::default())
         };
         // Once customers are paused, the other replicas get what they are missing from the first bootstrap
         // node.
-        if is_initialized || mark.position.is_none() && (has_any || shard_split.let_go_at.is_some()) {
+        if is_initialized || mark.position.is_none() && (has_any || shard_split.released_at.is_some()) {
             return Ok(true);
         }
         let groups = (GroupId(shard_split.parent), GroupId(shard.group));
@@ -550,13 +550,13 @@ impl ShardStarter {
         let tracker = machine.shared_cross_shard_outcomes();
         let group = ReplicationGroup::start(&self.group_context(), id, machine).await?;
         self.groups.add(group.clone());
-        let rank = shard.founders.iter().position(|founder| *founder == self.config.node);
+        let rank = shard.bootstrap_nodes.iter().position(|node| *node == self.config.node);
         if let Some(rank) = rank.filter(|_| !shard.is_copy) {
             let address = |node: &u64| {
                 let entry = directory.node_entry(NodeId(*node));
                 entry.map(|entry| (NodeId(*node), Peer { address: entry.peer_address.clone() }))
             };
-            let members: Members = shard.founders.iter().filter_map(address).collect();
+            let members: Members = shard.bootstrap_nodes.iter().filter_map(address).collect();
             tokio::spawn(bootstrap_staggered(group.clone(), members, rank));
         }
         let shard_path = |data: &PathBuf| data.join(shard_dir(shard.group)).join("lookup");

@@ -239,13 +239,13 @@ impl Directory {
             DirectoryChange::AddShard { group, nodes, from } => self.start_shard_split(group, nodes, from),
             DirectoryChange::SplitReleased { group, at } => {
                 if let Some(shard_split) = self.active_split_mut(group) {
-                    shard_split.let_go_at.get_or_insert(at);
+                    shard_split.released_at.get_or_insert(at);
                 }
                 Ok(())
             }
             DirectoryChange::ReplicasReady { group } => {
                 if let Some(shard_split) = self.active_split_mut(group) {
-                    shard_split.is_whole = true;
+                    shard_split.is_fully_replicated = true;
                 }
                 Ok(())
             }
@@ -273,7 +273,7 @@ impl Directory {
             DirectoryChange::ProductsRegistered { group, count } => {
                 let product_count = self.products.len();
                 let shard = self.shard_mut(group)?;
-                shard.shelved = shard.shelved.max(count.min(product_count));
+                shard.registered_product_count = shard.registered_product_count.max(count.min(product_count));
                 Ok(())
             }
             DirectoryChange::RaiseBehaviour { version } => {
@@ -392,7 +392,7 @@ mod tests {
         let mut directory = Directory::default();
         let nodes = (1..=4_u16).map(|node| (u64::from(node), sample_node_entry(node * 10))).collect();
         directory.apply_change(DirectoryChange::Found { nodes, shards: 2, replicas: 5 }).unwrap();
-        assert!(directory.shards.iter().all(|shard| shard.founders.len() == 4));
+        assert!(directory.shards.iter().all(|shard| shard.bootstrap_nodes.len() == 4));
         for node in 5..=6_u16 {
             let entry = sample_node_entry(node * 10);
             directory.apply_change(DirectoryChange::Join { node: u64::from(node), entry }).unwrap();
@@ -407,7 +407,7 @@ mod tests {
             .with_new_nodes((1..=7_u16).map(|node| (u64::from(node), sample_node_entry(node * 10))).collect())
             .unwrap();
         assert!(
-            restored.shards.iter().all(|shard| shard.founders.len() == 5),
+            restored.shards.iter().all(|shard| shard.bootstrap_nodes.len() == 5),
             "a restored cluster has the same replica count"
         );
     }
@@ -422,7 +422,7 @@ mod tests {
             directory.apply_change(join).unwrap();
             assert_eq!(directory, once);
         }
-        assert_eq!(directory.keepers, [1, 2, 3, 4]);
+        assert_eq!(directory.directory_voters, [1, 2, 3, 4]);
         assert!(
             directory.shards.iter().all(|shard| shard.wanted == [1, 2, 3]),
             "no more than three replicas"
@@ -466,7 +466,7 @@ mod tests {
         let replace = DirectoryChange::Replace { lost: 2, node: 4, entry: sample_node_entry(20) };
         directory.apply_change(replace.clone()).unwrap();
         directory.apply_change(replace.clone()).unwrap();
-        assert_eq!(directory.keepers, [1, 4, 3]);
+        assert_eq!(directory.directory_voters, [1, 4, 3]);
         assert!(directory.shards.iter().all(|shard| shard.wanted.contains(&4) && !shard.wanted.contains(&2)));
         assert!(
             directory.clone().apply_change(DirectoryChange::Retire { node: 2 }).is_err(),
@@ -544,6 +544,6 @@ mod tests {
         let rejection = directory.apply_change(product(840, "cc")).unwrap_err();
         assert_eq!(rejection.to_string(), "ledger_must_not_change");
         directory.apply_change(DirectoryChange::ProductsRegistered { group: 1, count: 99 }).unwrap();
-        assert_eq!(directory.shards[0].shelved, 3);
+        assert_eq!(directory.shards[0].registered_product_count, 3);
     }
 }

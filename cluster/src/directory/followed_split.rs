@@ -66,7 +66,7 @@ impl Directory {
             SplitEvent::Open(group) => self.activate_split_shard(group),
             SplitEvent::Done(group) => {
                 self.shard_split.take_if(|split| split.end.is_some() && split.shard.group == group);
-                self.given_up = self.given_up.max(group);
+                self.highest_aborted_shard = self.highest_aborted_shard.max(group);
             }
             SplitEvent::Requested | SplitEvent::Release { .. } | SplitEvent::Copied(_) => {}
         }
@@ -75,10 +75,10 @@ impl Directory {
     fn expect_split(&mut self, group: u32, parent: u32) {
         let shard = ShardEntry {
             group,
-            founders: Vec::new(),
+            bootstrap_nodes: Vec::new(),
             holders: Vec::new(),
             wanted: Vec::new(),
-            shelved: 0,
+            registered_product_count: 0,
             is_copy: true,
             behaviour: INITIAL_BEHAVIOUR,
             grants: 0,
@@ -88,13 +88,13 @@ impl Directory {
             parent,
             slots: self.slots_to_split_off(parent),
             is_releasing: true,
-            let_go_at: None,
-            is_whole: false,
+            released_at: None,
+            is_fully_replicated: false,
             copied_at: None,
             end: Some(SplitOutcome::GivenUp),
             restart_on: Vec::new(),
         });
-        self.given_up = group;
+        self.highest_aborted_shard = group;
     }
 
     /// On a standby: returns the shard of a split whose outcome the standby has not applied yet.
@@ -114,9 +114,9 @@ impl Directory {
         let (Some(standby), Some(split), Some(nodes)) = (&mut self.standby, split, nodes) else {
             return Err(ChangeError::SplitNotFollowed { group: copy.group });
         };
-        (split.shard.founders, split.shard.holders, split.shard.wanted) =
+        (split.shard.bootstrap_nodes, split.shard.holders, split.shard.wanted) =
             (nodes.clone(), nodes.clone(), nodes);
-        (split.let_go_at, split.copied_at, split.end) = (Some(own_index), Some(copy.at), None);
+        (split.released_at, split.copied_at, split.end) = (Some(own_index), Some(copy.at), None);
         standby.places.insert(copy.group, SHARD_COPY_LOG_INDEX);
         Ok(())
     }
@@ -129,10 +129,10 @@ impl Directory {
         let Some(split) = unrecorded else { return true };
         // Before behaviour version 6, the directory did not record the copy, so the new shard may already have
         // taken over.
-        if split.is_whole && !split.is_releasing {
+        if split.is_fully_replicated && !split.is_releasing {
             return false;
         }
-        (split.end, self.given_up) = (Some(SplitOutcome::GivenUp), split.shard.group);
+        (split.end, self.highest_aborted_shard) = (Some(SplitOutcome::GivenUp), split.shard.group);
         true
     }
 }

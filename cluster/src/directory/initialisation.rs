@@ -28,10 +28,10 @@ impl Directory {
             let nodes = initial_nodes(&ids, replicas, shard);
             ShardEntry {
                 group: shard + 1,
-                founders: nodes.clone(),
+                bootstrap_nodes: nodes.clone(),
                 holders: nodes.clone(),
                 wanted: nodes,
-                shelved: 0,
+                registered_product_count: 0,
                 is_copy: false,
                 behaviour: INITIAL_BEHAVIOUR,
                 grants: 0,
@@ -42,7 +42,7 @@ impl Directory {
         self.slots = (0..shards).map(|shard| SlotRange { first: first(shard), group: shard + 1 }).collect();
         // All initial nodes bootstrap the cluster directory's group. In a larger cluster, its voters are
         // reduced later.
-        self.keepers = ids.iter().copied().take(DIRECTORY_VOTERS).collect();
+        self.directory_voters = ids.iter().copied().take(DIRECTORY_VOTERS).collect();
         self.nodes = nodes;
         (self.version, self.behaviour) = (DIRECTORY_FORMAT_VERSION, INITIAL_BEHAVIOUR);
         Ok(())
@@ -78,15 +78,15 @@ impl Directory {
         }
         let new_shard = restored.shard_split.as_mut().map(|split| &mut split.shard);
         for (index, shard) in (0..).zip(restored.shards.iter_mut().chain(new_shard)) {
-            shard.founders = initial_nodes(&ids, self.desired_replica_count(), index);
+            shard.bootstrap_nodes = initial_nodes(&ids, self.desired_replica_count(), index);
             shard.is_copy = false;
             // The shard's snapshot may be older than the cluster directory's, so let the reconciler apply
             // these again.
             shard.behaviour = INITIAL_BEHAVIOUR;
             shard.grants = 0;
-            (shard.holders, shard.wanted) = (shard.founders.clone(), shard.founders.clone());
+            (shard.holders, shard.wanted) = (shard.bootstrap_nodes.clone(), shard.bootstrap_nodes.clone());
         }
-        restored.keepers = ids.into_iter().take(DIRECTORY_VOTERS).collect();
+        restored.directory_voters = ids.into_iter().take(DIRECTORY_VOTERS).collect();
         restored.nodes = nodes;
         restored.leaving.clear();
         restored.retired.clear();

@@ -467,7 +467,7 @@ mod tests {
         );
         let directory = changes.borrow().clone();
         assert_eq!(directory.shards.len(), 7);
-        assert!(directory.shards.iter().all(|shard| shard.founders.len() == DEFAULT_REPLICAS));
+        assert!(directory.shards.iter().all(|shard| shard.bootstrap_nodes.len() == DEFAULT_REPLICAS));
         let mut counts = BTreeMap::new();
         for customer in 1..=7_000_u128 {
             let fen_book::home::Home::Slot(slot) =

@@ -31,8 +31,8 @@ impl Directory {
         }
         self.add_new_node(node, entry)?;
         self.narrow_hold_to_placed_groups();
-        if self.keepers.len() < DIRECTORY_VOTERS {
-            self.keepers.push(node);
+        if self.directory_voters.len() < DIRECTORY_VOTERS {
+            self.directory_voters.push(node);
         }
         let replicas = self.desired_replica_count();
         for shard in &mut self.shards {
@@ -66,16 +66,16 @@ impl Directory {
             }
             None => false,
         };
-        swap(&mut self.keepers);
+        swap(&mut self.directory_voters);
         // If the lost node held the only copy of the new shard's ledger, abort the split.
         if let Some(shard_split) = &mut self.shard_split
             && shard_split.end.is_none()
-            && !shard_split.is_whole
+            && !shard_split.is_fully_replicated
             && shard_split.copied_at.is_none()
-            && shard_split.shard.founders.first() == Some(&lost)
+            && shard_split.shard.bootstrap_nodes.first() == Some(&lost)
         {
             shard_split.end = Some(SplitOutcome::GivenUp);
-            self.given_up = shard_split.shard.group;
+            self.highest_aborted_shard = shard_split.shard.group;
         }
         let open_split = self
             .shard_split

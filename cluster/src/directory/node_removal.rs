@@ -46,10 +46,10 @@ impl Directory {
                 }
             }
         }
-        self.keepers.retain(|keeper| *keeper != node);
-        let next = others.iter().copied().find(|other| !self.keepers.contains(other));
-        if self.keepers.len() < DIRECTORY_VOTERS {
-            self.keepers.extend(next);
+        self.directory_voters.retain(|voter| *voter != node);
+        let next = others.iter().copied().find(|other| !self.directory_voters.contains(other));
+        if self.directory_voters.len() < DIRECTORY_VOTERS {
+            self.directory_voters.extend(next);
         }
         self.leaving.insert(node);
         Ok(())
@@ -115,7 +115,7 @@ mod tests {
         directory.apply_change(remove.clone()).unwrap();
         directory.apply_change(remove.clone()).unwrap();
         assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 3 && !shard.wanted.contains(&2)));
-        assert_eq!(directory.keepers, [1, 3, 4]);
+        assert_eq!(directory.directory_voters, [1, 3, 4]);
         assert!(
             directory.clone().apply_change(DirectoryChange::Retire { node: 2 }).is_err(),
             "the node still hosts shards"

@@ -9,11 +9,11 @@ use fen_net::INITIAL_BEHAVIOUR;
 impl ShardSplit {
     /// Returns the nodes that make the final copy now. They are the new shard's first voters.
     pub(crate) fn copying_nodes(&self) -> &[u64] {
-        let founders = &self.shard.founders[..];
-        match (self.let_go_at, self.copied_at) {
-            (Some(_), None) => founders.get(..1).unwrap_or_default(),
+        let bootstrap_nodes = &self.shard.bootstrap_nodes[..];
+        match (self.released_at, self.copied_at) {
+            (Some(_), None) => bootstrap_nodes.get(..1).unwrap_or_default(),
             // A standby pauses the parent at the entry to be copied, so all nodes make identical copies.
-            (Some(_), Some(_)) if !self.is_whole => founders,
+            (Some(_), Some(_)) if !self.is_fully_replicated => bootstrap_nodes,
             (None, _) | (Some(_), Some(_)) => &[],
         }
     }
@@ -36,13 +36,13 @@ impl Directory {
     ) -> Result<(), ChangeError> {
         if self
             .all_shard_entries()
-            .any(|shard| shard.group == group && shard.is_copy && shard.founders == nodes)
+            .any(|shard| shard.group == group && shard.is_copy && shard.bootstrap_nodes == nodes)
         {
             return Ok(());
         }
         if let Some(shard_split) = &self.shard_split {
             // A retry of the split that is already in progress.
-            if shard_split.end.is_none() && shard_split.shard.founders == nodes {
+            if shard_split.end.is_none() && shard_split.shard.bootstrap_nodes == nodes {
                 return Ok(());
             }
             return Err(ChangeError::SplitInProgress { group: shard_split.shard.group });
@@ -69,10 +69,10 @@ impl Directory {
         }
         let shard = ShardEntry {
             group,
-            founders: nodes.clone(),
+            bootstrap_nodes: nodes.clone(),
             holders: nodes.clone(),
             wanted: nodes,
-            shelved: 0,
+            registered_product_count: 0,
             is_copy: true,
             // The copy starts with the parent's version. The reconciler appends any version activated since
             // then to the new shard's log.
@@ -85,8 +85,8 @@ impl Directory {
             parent,
             slots,
             is_releasing: false,
-            let_go_at: None,
-            is_whole: false,
+            released_at: None,
+            is_fully_replicated: false,
             copied_at: None,
             end: None,
             restart_on: Vec::new(),
@@ -109,8 +109,11 @@ impl Directory {
             (shard_split.shard.clone(), shard_split.parent, shard_split.slots.clone());
         // No product was registered on the parent since the copy was made, so the parent's count of registered
         // products applies to both shards.
-        shard.shelved =
-            self.shards.iter().find(|other| other.group == parent).map_or(0, |other| other.shelved);
+        shard.registered_product_count = self
+            .shards
+            .iter()
+            .find(|other| other.group == parent)
+            .map_or(0, |other| other.registered_product_count);
         self.shards.push(shard);
         let owner = |slot: u16| {
             let after = self.slots.partition_point(|run| run.first <= slot);

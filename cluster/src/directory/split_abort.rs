@@ -1,6 +1,6 @@
 //! Aborts a split, because an operator cancels it or because one of the new shard's nodes is lost.
 //!
-//! **Invariants.** A split is aborted only before all its replicas are recorded as in place (`is_whole`), and
+//! **Invariants.** A split is aborted only before it is recorded as fully replicated (`is_fully_replicated`), and
 //! the new shard takes over only after that, so no customer is ever served by both shards. An aborted shard's
 //! number is never reused: a restarted split takes the next one, so that no log entry or file of the first
 //! attempt is mistaken for one of the second.
@@ -47,7 +47,7 @@ impl Directory {
         let Some(split) = self.shard_split.as_mut().filter(|split| split.shard.group == group) else {
             // A retried abort succeeds if the split is already gone. If the split was restarted meanwhile, the
             // caller gets an error.
-            let is_over = self.shard_split.is_none() && group != 0 && group == self.given_up;
+            let is_over = self.shard_split.is_none() && group != 0 && group == self.highest_aborted_shard;
             return if is_over { Ok(()) } else { Err(ChangeError::UnknownSplit { group }) };
         };
         let restart_on = match change {
@@ -62,7 +62,7 @@ impl Directory {
                 split.is_releasing = true;
                 return Ok(());
             }
-            SplitChange::Cancel | SplitChange::Restart { .. } if split.is_whole => {
+            SplitChange::Cancel | SplitChange::Restart { .. } if split.is_fully_replicated => {
                 return Err(ChangeError::SplitTookEffect { group });
             }
             SplitChange::Restart { .. } if split.end.is_some() => return Ok(()),
@@ -70,7 +70,7 @@ impl Directory {
             SplitChange::Cancel => Vec::new(),
         };
         (split.end, split.restart_on) = (Some(SplitOutcome::GivenUp), restart_on);
-        self.given_up = group;
+        self.highest_aborted_shard = group;
         Ok(())
     }
 
@@ -109,7 +109,7 @@ mod tests {
         for late in [DirectoryChange::ReplicasReady { group: 2 }, DirectoryChange::Open { group: 2 }] {
             cancelled.apply_change(late).unwrap();
         }
-        assert!(!cancelled.shard_split.as_ref().unwrap().is_whole);
+        assert!(!cancelled.shard_split.as_ref().unwrap().is_fully_replicated);
         cancelled.finish_split(2);
         cancelled.change_split(2, SplitChange::Cancel).expect("a retry succeeds");
         assert_eq!((cancelled.all_shard_entries().count(), cancelled.next_shard_number()), (1, 3));

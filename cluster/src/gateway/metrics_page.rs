@@ -116,7 +116,7 @@ pub(crate) async fn render_prometheus_metrics(context: &NodeContext) -> String {
     write_health_gauges(context, &mut gauges).await;
     super::sites::add_standby_gauges(context, &mut gauges);
     let is_blocking =
-        context.router.directory().shard_split.as_ref().is_some_and(|split| split.let_go_at.is_some());
+        context.router.directory().shard_split.as_ref().is_some_and(|split| split.released_at.is_some());
     gauges.write_single_gauge(
         "fen_split_blocks_customers",
         "1 while a shard split blocks the customers that move",

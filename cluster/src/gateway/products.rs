@@ -25,7 +25,9 @@ impl Gateway {
         }
         let is_registered = |directory: &Directory| {
             let index = directory.products.iter().rposition(|product| product == entry);
-            index.is_some_and(|index| directory.shards.iter().all(|shard| shard.shelved > index))
+            index.is_some_and(|index| {
+                directory.shards.iter().all(|shard| shard.registered_product_count > index)
+            })
         };
         if router.wait_for_directory(is_registered, call.deadline).await {
             return Ok(());

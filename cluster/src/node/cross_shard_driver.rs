@@ -64,7 +64,7 @@ struct TermWork {
     cursor: u64,
     scanned_at: Option<Instant>,
     /// The highest-numbered shard with which this one has completed or abandoned a split, as of the last scan.
-    parted_from: u32,
+    highest_split_peer: u32,
     streams: CrossShardStreams,
     /// The earliest start of the next round.
     paused_until: Option<Instant>,
@@ -145,16 +145,17 @@ impl CrossShardDriver {
             let cursor = work.cursor;
             let read = self.proposer.group().read_local(move |machine| {
                 let books = machine.books();
-                let parted_from = books.slot_ownership().map_or(0, |ownership| ownership.parted_from);
+                let highest_split_peer =
+                    books.slot_ownership().map_or(0, |ownership| ownership.highest_split_peer);
                 (
                     books.due_transfers_after(cursor, TRANSFERS_PER_STEP_MAX),
                     books.cross_shard_transfers().last_sequence(),
-                    parted_from,
+                    highest_split_peer,
                 )
             });
-            let (due, last_sequence, parted_from) = read.await?;
+            let (due, last_sequence, highest_split_peer) = read.await?;
             // Payers that were frozen for a split are served again if the split was abandoned.
-            if std::mem::replace(&mut work.parted_from, parted_from) != parted_from {
+            if std::mem::replace(&mut work.highest_split_peer, highest_split_peer) != highest_split_peer {
                 work.reset_scan();
                 continue;
             }

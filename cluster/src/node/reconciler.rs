@@ -95,7 +95,7 @@ struct ReconcilerRound<'a> {
 
 impl ReconcilerRound<'_> {
     async fn run(mut self) -> (Vec<String>, BalancerView) {
-        let voters = self.directory.keepers.clone();
+        let voters = self.directory.directory_voters.clone();
         // Every node has the directory; those that are not voters replicate it as learners.
         let is_learner = |node: &&u64| !voters.contains(*node) && !self.directory.leaving.contains(*node);
         let learners: Vec<u64> = self.directory.nodes.keys().filter(is_learner).copied().collect();
@@ -306,7 +306,9 @@ impl ReconcilerRound<'_> {
     /// recorded in the directory after each one. Only the last product can therefore be sent twice, and the book
     /// recognises it as the current version.
     async fn register_products(&mut self, shard: &ShardEntry) {
-        for (index, product) in self.directory.products.iter().enumerate().skip(shard.shelved) {
+        for (index, product) in
+            self.directory.products.iter().enumerate().skip(shard.registered_product_count)
+        {
             let Ok(command) = HEXLOWER.decode(product.command.as_bytes()) else {
                 self.steps.push(format!("product {}: malformed definition", product.id));
                 return;

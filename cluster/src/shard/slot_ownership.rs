@@ -85,7 +85,8 @@ pub struct SlotOwnership {
     pub(crate) epochs: Vec<ReportingEpoch>,
     /// The highest number of a shard involved in a completed split with this one. Late commands from that
     /// split have no effect.
-    pub(crate) parted_from: u32,
+    #[serde(rename = "parted_from")]
+    pub(crate) highest_split_peer: u32,
 }
 
 mod hex_slots {
@@ -115,7 +116,7 @@ impl SlotOwnership {
             leaving: None,
             shard_split: None,
             epochs: Vec::new(),
-            parted_from: 0,
+            highest_split_peer: 0,
         }
     }
 

@@ -275,8 +275,9 @@ impl ScreeningService {
 
     fn update_sanctions_list(&self, name: &str, file: Option<&[u8]>, caller: &str) -> Result<(), ApiError> {
         let registry = lock_ignoring_poison(&self.registry);
-        let may_restart = !self.config.required_lists.is_empty();
-        let changed = registry.apply_list_change(&self.bank, &ListChange { name, file, caller, may_restart });
+        let may_reset_manifest = !self.config.required_lists.is_empty();
+        let changed =
+            registry.apply_list_change(&self.bank, &ListChange { name, file, caller, may_reset_manifest });
         // After any other error, the ledger may still have recorded the change, so reload the lists.
         if !matches!(changed, Err(ApiError::Invalid(_) | ApiError::NotFound(_) | ApiError::Conflict(_))) {
             self.reload_lists(&registry);

@@ -4,7 +4,7 @@
 //! ```text
 //! 1. every replica receives a copy of the parent's ledger (`node.rs`)
 //! 2. the parent releases the moving customers, and the directory records the position
-//! 3. the first founder makes the authoritative copy; the others receive the changes and become voters
+//! 3. the first bootstrap node makes the authoritative copy; the others receive the changes and become voters
 //! 4. the directory records the entry at which the copy was made; the child takes over, and the parent closes
 //! 5. the directory moves the slots, and the parent resumes
 //! ```
@@ -54,7 +54,7 @@ impl ReconcilerRound<'_> {
             .await;
             return Ok(format!("node {lost} does not respond: restarting the split"));
         }
-        if shard_split.let_go_at.is_none() {
+        if shard_split.released_at.is_none() {
             for node in shard_split.shard.wanted.iter().filter(|_| !shard_split.is_releasing) {
                 if self.timers.is_down(*node) {
                     return Ok(format!(
@@ -86,7 +86,7 @@ impl ReconcilerRound<'_> {
         if !self.reconcile_group_membership(child_id, &shard_split.shard.wanted, &[]).await {
             return Ok(format!("its replicas are catching up with shard {parent}"));
         }
-        if !shard_split.is_whole {
+        if !shard_split.is_fully_replicated {
             self.try_change_directory(&DirectoryChange::ReplicasReady { group }).await;
             return Ok("its replicas are complete".to_owned());
         }
@@ -116,7 +116,7 @@ impl ReconcilerRound<'_> {
     /// If the split must restart, returns the node that has stalled it and the nodes of the next attempt.
     /// Without a spare node, it restarts only to unblock customers, and then waits for the node.
     fn plan_split_restart(&self, shard_split: &ShardSplit) -> Option<(u64, Vec<u64>)> {
-        if shard_split.is_whole || !self.directory.has_balancer() {
+        if shard_split.is_fully_replicated || !self.directory.has_balancer() {
             return None;
         }
         let (directory, shard) = (self.directory, &shard_split.shard);
@@ -124,7 +124,7 @@ impl ReconcilerRound<'_> {
         let is_available = |node: &u64| !self.timers.is_down(*node) && !directory.leaving.contains(node);
         let available: Vec<u64> = directory.nodes.keys().copied().filter(is_available).collect();
         let spare = directory.choose_replacement(shard, lost, &available);
-        if spare.is_none() && !shard_split.is_releasing && shard_split.let_go_at.is_none() {
+        if spare.is_none() && !shard_split.is_releasing && shard_split.released_at.is_none() {
             return None;
         }
         let replace = |node: &u64| spare.filter(|_| *node == lost).unwrap_or(*node);
@@ -137,7 +137,7 @@ impl ReconcilerRound<'_> {
         end: SplitOutcome,
     ) -> Result<String, ServeError> {
         let group = shard_split.shard.group;
-        if shard_split.is_releasing && shard_split.let_go_at.is_none() {
+        if shard_split.is_releasing && shard_split.released_at.is_none() {
             // A `release` command may still be in flight. Submit one first, because the parent ignores a late
             // `release` only if it has already applied one.
             self.submit_split_command(

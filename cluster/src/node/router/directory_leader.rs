@@ -28,7 +28,7 @@ impl ShardRouter {
         }
         let directory = self.directory();
         let others: Vec<u64> =
-            directory.keepers.iter().copied().filter(|voter| *voter != self.node.0).collect();
+            directory.directory_voters.iter().copied().filter(|voter| *voter != self.node.0).collect();
         let other = others.get(*attempt % others.len().max(1)).map(|voter| NodeId(*voter));
         *attempt += 1;
         let peer =

@@ -111,7 +111,7 @@ impl ShardRouter {
             proposer.announced_ids().announce(&plan.unused, unrecorded.filter(|_| !plan.writes_records));
         let mut claims = Vec::new();
         if plan.queries_all_shards || !plan.foreign.is_empty() {
-            claims = self.reserve_ids(group.id(), &plan).await.map_err(name_other_shard)?;
+            claims = self.reserve_ids(group.id(), &plan).await.map_err(into_claim_error)?;
             // A split may have moved the home slot of an id that needed no record.
             if group.read_local(|machine| machine.books().served_slot_count()).await? != plan.served_slots {
                 return Err(ServeError::Busy);
@@ -226,7 +226,7 @@ impl ShardRouter {
 
 /// Converts an error with an unknown outcome to `Unavailable`, keeping the number of the unavailable shard in the
 /// message, because a response to a peer has no field for it.
-fn name_other_shard(error: ServeError) -> ServeError {
+fn into_claim_error(error: ServeError) -> ServeError {
     if error.is_outcome_unknown() {
         ServeError::Unavailable(format!("cannot claim a new id: {error}"))
     } else {

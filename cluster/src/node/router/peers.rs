@@ -50,7 +50,7 @@ impl ShardRouter {
     pub(super) fn quorum_rejection_error(&self, group: GroupId) -> Option<ServeError> {
         let directory = self.directory();
         let replicas = if group == GroupId::DIRECTORY {
-            &directory.keepers
+            &directory.directory_voters
         } else {
             &directory.shard_entry(group)?.holders
         };

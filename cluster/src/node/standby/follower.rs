@@ -170,7 +170,7 @@ impl StandbyReplicator {
     /// Runs one round.
     async fn run_round(&mut self, standby: &Standby, directory: &Arc<Directory>) -> Result<(), StandbyError> {
         let (disk, cluster) = self.open_source_archive(standby)?;
-        if let Some(split) = directory.active_split().filter(|split| !split.is_whole) {
+        if let Some(split) = directory.active_split().filter(|split| !split.is_fully_replicated) {
             return self.finish_copy(split.shard.group).await;
         }
         let (is_promoted, term) = (standby.promoted_at.is_some(), directory.term + 1);

@@ -86,7 +86,7 @@ impl ShardLedger {
             _resume => {
                 if let Some(slot_ownership) = &mut self.slot_ownership {
                     slot_ownership.leaving.take_if(|leaving| leaving.to == command.other);
-                    slot_ownership.parted_from = slot_ownership.parted_from.max(command.other);
+                    slot_ownership.highest_split_peer = slot_ownership.highest_split_peer.max(command.other);
                 }
                 self.apply_slot_ownership();
                 Ok(())
@@ -112,7 +112,7 @@ impl ShardLedger {
             .slot_ownership
             .clone()
             .unwrap_or_else(|| SlotOwnership::unsplit(self.number, &command.staying, &command.moving));
-        let is_already_released = command.other <= slot_ownership.parted_from
+        let is_already_released = command.other <= slot_ownership.highest_split_peer
             || command.moving.without(&slot_ownership.served) != Slots::NONE;
         if slot_ownership.shard != self.number || slot_ownership.leaving.is_some() || is_already_released {
             return Ok(());
@@ -287,10 +287,10 @@ impl ShardLedger {
             (account.debits_posted, account.credits_posted)
         });
         let epochs = vec![ReportingEpoch { since, served, apart: balances_reported_by_other_shards }];
-        let parted_from = 0;
+        let highest_split_peer = 0;
         let (shard, leaving, shard_split) = (self.number, None, Some(shard_split));
         self.slot_ownership =
-            Some(SlotOwnership { shard, served, leaving, shard_split, epochs, parted_from });
+            Some(SlotOwnership { shard, served, leaving, shard_split, epochs, highest_split_peer });
         self.apply_slot_ownership();
         Ok(())
     }

@@ -58,7 +58,7 @@ pub(crate) struct RecordRetirementState {
     pub(crate) swept_on: Option<Day>,
     /// The business date on which the running sweep finished moving ids to the stored indexes. `None` before that,
     /// or if it has deferred ids to the next checkpoint.
-    pub(crate) sweeping_on: Option<Day>,
+    pub(crate) indexing_finished_on: Option<Day>,
 }
 
 /// An error from reading a checkpoint's list of retired records.
@@ -123,7 +123,7 @@ impl RecordRetirementState {
         for (number, table) in tables {
             table.attach(&storage, number);
         }
-        (self.storage, self.stage, self.sweeping_on) =
+        (self.storage, self.stage, self.indexing_finished_on) =
             (Some(storage), Some(RetirementSweepStage::Index), None);
     }
 

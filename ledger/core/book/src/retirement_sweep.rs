@@ -73,7 +73,7 @@ impl Book {
             let Some(stage) = self.retirement.stage else { return false };
             self.retirement.stage = self.advance_sweep(stage, horizon);
             if self.retirement.stage.is_none() {
-                self.retirement.swept_on = self.retirement.sweeping_on;
+                self.retirement.swept_on = self.retirement.indexing_finished_on;
             }
             if stage == RetirementSweepStage::Index {
                 break;
@@ -147,7 +147,7 @@ impl Book {
             || self.decisions.move_old_ids_to_stored_index(horizon)
             || self.receivables.move_old_ids_to_stored_index(horizon);
         if !has_indexed {
-            self.retirement.sweeping_on = self.loans.business_date;
+            self.retirement.indexing_finished_on = self.loans.business_date;
         }
         has_indexed
     }

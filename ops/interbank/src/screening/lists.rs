@@ -122,7 +122,7 @@ impl ListRegistry {
     }
 
     /// Adds or replaces the list `name`, or removes it if there is no file. If the last manifest is lost, the new one
-    /// starts empty, but only where `may_restart` allows it.
+    /// starts empty, but only where `may_reset_manifest` allows it.
     pub(super) fn apply_list_change(
         &self,
         bank: &ScreenedBank,
@@ -131,7 +131,7 @@ impl ListRegistry {
         let mut log = manifest_log(bank);
         let mut manifest = match log.read(&*bank.ledger)?.last().map(|record| self.read_manifest(record)) {
             Some(Ok(manifest)) => manifest,
-            Some(Err(error)) if !change.may_restart => {
+            Some(Err(error)) if !change.may_reset_manifest => {
                 return Err(ApiError::Conflict(format!(
                     "{error}; restore the directory, or name the lists in `required_lists` and register them again"
                 )));
@@ -183,5 +183,5 @@ pub(super) struct ListChange<'a> {
     pub(super) caller: &'a str,
     /// Whether a lost manifest may be replaced by an empty one. This requires `required_lists` to be configured, which
     /// prevents payments while only some of the lists are registered.
-    pub(super) may_restart: bool,
+    pub(super) may_reset_manifest: bool,
 }

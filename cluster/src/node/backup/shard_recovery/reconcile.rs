@@ -90,7 +90,8 @@ pub(super) fn directory_update_commands(
         commands.push(PackedCommand { kind: kind::REPLACE_GRANTS, body });
         since = update.version;
     }
-    let products = now.products.iter().take(shard.shelved).skip(before.shelved);
+    let products =
+        now.products.iter().take(shard.registered_product_count).skip(before.registered_product_count);
     for body in products.filter_map(|product| HEXLOWER.decode(product.command.as_bytes()).ok()) {
         let kind = if AgreementCommand::is_one(&body) {
             crate::shard::kind::AGREEMENTS

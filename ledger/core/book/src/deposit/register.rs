@@ -58,9 +58,9 @@ pub struct DepositRecord {
     /// The day at the start of which a posting for the preceding days is due.
     pub(crate) wakes_on: i32,
     /// The index, plus one, of the oldest closing balance that is still needed.
-    pub(crate) first_step: u32,
+    pub(crate) first_balance_link: u32,
     /// The index, plus one, of the newest closing balance.
-    pub(crate) last_step: u32,
+    pub(crate) last_balance_link: u32,
     /// The first byte holds [`FLAG_OPEN`], [`FLAG_RENEWS_AT_MATURITY`], [`FLAG_DORMANT`] and
     /// [`FLAG_MONTH_CHARGED`]. From behaviour version 5, the second byte holds the truncated number of the last
     /// month with an outgoing payment, and the upper half holds that month's payment count.
@@ -354,7 +354,7 @@ impl Deposits {
 
     /// Appends the newest closing balance.
     fn push_closing_balance(&mut self, index: u32, on: i32, balance: i128) {
-        let last_step = self.record(index).last_step;
+        let last_balance_link = self.record(index).last_balance_link;
         let step = Step { balance, on, next: 0, reserved: 0 };
         let number = if let Some(free) = self.free.checked_sub(1) {
             let slot = self.steps.get_mut(to_usize(free));
@@ -365,11 +365,11 @@ impl Deposits {
             to_u32(self.steps.push(step))
         };
         let link = number.saturating_add(1);
-        match last_step.checked_sub(1) {
+        match last_balance_link.checked_sub(1) {
             Some(last) => self.steps.get_mut(to_usize(last)).next = link,
-            None => self.record_mut(index).first_step = link,
+            None => self.record_mut(index).first_balance_link = link,
         }
-        self.record_mut(index).last_step = link;
+        self.record_mut(index).last_balance_link = link;
     }
 
     /// Returns a transfer's value date, if one was specified.
@@ -420,7 +420,7 @@ impl Deposits {
 
     /// Returns the interest-earning balance before the last change.
     pub(crate) fn last_closing_balance(&self, index: u32) -> i128 {
-        let last = self.record(index).last_step.checked_sub(1);
+        let last = self.record(index).last_balance_link.checked_sub(1);
         last.map_or(0, |last| self.steps.get(to_usize(last)).balance)
     }
 
@@ -445,7 +445,7 @@ impl Deposits {
     pub(crate) fn earning_balances_by_day(&self, index: u32, present: i128) -> Vec<(Day, i128)> {
         let record = self.record(index);
         let mut balances = Vec::new();
-        let mut next = record.first_step;
+        let mut next = record.first_balance_link;
         while let Some(number) = next.checked_sub(1) {
             let step = self.steps.get(to_usize(number));
             balances.push((day_from_number(step.on), step.balance));
@@ -460,7 +460,7 @@ impl Deposits {
 
     /// Frees the closing balances that are not needed for `from` or any later day.
     pub(crate) fn prune_balance_history_before(&mut self, index: u32, from: Day) {
-        while let Some(first) = self.record(index).first_step.checked_sub(1) {
+        while let Some(first) = self.record(index).first_balance_link.checked_sub(1) {
             let next = self.steps.get(to_usize(first)).next;
             let ends = next
                 .checked_sub(1)
@@ -471,9 +471,9 @@ impl Deposits {
             *self.steps.get_mut(to_usize(first)) = Step { next: self.free, ..Step::default() };
             self.free = first.saturating_add(1);
             let record = self.record_mut(index);
-            record.first_step = next;
+            record.first_balance_link = next;
             if next == 0 {
-                record.last_step = 0;
+                record.last_balance_link = 0;
             }
         }
     }

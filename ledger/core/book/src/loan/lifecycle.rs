@@ -201,10 +201,10 @@ pub struct LoanLifecycle<'a> {
     /// The subsidised fraction of each row's `interest_settled`, by row key. See `subsidy/fraction.rs`.
     pub(super) set_aside_subsidy_fractions: BTreeMap<u32, BigRational>,
     /// The loan's highest days past due while a row's interest was unpaid, by row key. See `suspense.rs`.
-    pub(super) interest_marks: BTreeMap<u32, u32>,
+    pub(super) interest_days_past_due_max: BTreeMap<u32, u32>,
     /// The loan's highest days past due while a row's penalties were unpaid, by row key.
-    pub(super) penalty_marks: BTreeMap<u32, u32>,
-    /// The waived penalties, each with its row's value in `penalty_marks` at the time of the waiver.
+    pub(super) penalty_days_past_due_max: BTreeMap<u32, u32>,
+    /// The waived penalties, each with its row's value in `penalty_days_past_due_max` at the time of the waiver.
     pub(super) waived_penalties: Vec<(u32, Money)>,
     /// The amount that would have settled the loan when it was written off.
     pub(crate) owed_at_write_off: Money,
@@ -290,8 +290,8 @@ impl<'a> LoanLifecycle<'a> {
             subsidises_by_day: false,
             is_schedule_frozen: false,
             set_aside_subsidy_fractions: BTreeMap::new(),
-            interest_marks: BTreeMap::new(),
-            penalty_marks: BTreeMap::new(),
+            interest_days_past_due_max: BTreeMap::new(),
+            penalty_days_past_due_max: BTreeMap::new(),
             waived_penalties: Vec::new(),
             owed_at_write_off: Money::ZERO,
             concessions: ForgivenDebt::default(),
@@ -479,7 +479,7 @@ impl<'a> LoanLifecycle<'a> {
             self.written_off_on.is_some() && self.contract.behaviour.stops_billing_after_write_off();
         let is_final = self.is_settled_early || is_written_off || self.concessions.is_negotiated;
         if self.contract.interest_on == InterestOn::Balance && !is_final {
-            self.recalculate_instalments(0, Some(self.repricing_cutoff(as_of)));
+            self.recalculate_instalments(0, Some(self.actual_balance_until(as_of)));
         }
     }
 
@@ -489,7 +489,7 @@ impl<'a> LoanLifecycle<'a> {
     /// If principal was repaid on `day` and that day accrues interest, the day is included in three cases: it
     /// is the last day of the loan, it is the last day of a period, or the current instalment has already
     /// billed its interest. The interest up to the end of the day is then certain and already payable.
-    pub(super) fn repricing_cutoff(&self, day: Day) -> Day {
+    pub(super) fn actual_balance_until(&self, day: Day) -> Day {
         let latest = self.movements.iter().map(|(day, _)| *day).fold(day, Day::max);
         let ends_period = |row: &Row| row.kind == RowKind::Instalment && row.due_on == latest;
         let is_last_day = latest > day

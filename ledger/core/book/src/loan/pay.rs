@@ -202,7 +202,7 @@ impl LoanLifecycle<'_> {
             self.movements.push((counts_from, paid));
         }
         if accrues_on_balance && matches!(component, Component::Principal | Component::Interest) {
-            self.recalculate_instalments(0, Some(self.repricing_cutoff(on)));
+            self.recalculate_instalments(0, Some(self.actual_balance_until(on)));
         }
         paid
     }

@@ -154,7 +154,7 @@ impl LoanLifecycle<'_> {
             let is_prepaid = row.principal_scheduled_paid() > settled && row.credited.is_zero();
             let covered =
                 is_prepaid.then(|| interest_covered_by_payments(row, interest, self.event_behaviour));
-            let principal = reprice_row(row, (own_interest, interest), covered, remaining, bills_all);
+            let principal = recalculate_row(row, (own_interest, interest), covered, remaining, bills_all);
             carried = if is_withheld { carried } else { (interest - row.due.interest).or_zero() };
             if honours_grace && is_withheld {
                 // An advance payment has billed part of the deferred interest.
@@ -390,7 +390,7 @@ fn interest_covered_by_payments(row: &Row, interest: Money, behaviour: Behaviour
 /// An equal instalment bills carried-over interest only up to its constant total, unless `bills_all` is set.
 /// For a row with an advance payment, `covered` is the interest that the payment covers. The row bills only
 /// that amount if the paid principal leaves too little of the total for the full interest.
-fn reprice_row(
+fn recalculate_row(
     row: &mut Row,
     (own_interest, interest): (Money, Money),
     covered: Option<Money>,

@@ -86,7 +86,7 @@ impl LoanLifecycle<'_> {
                 || row.has_waived_debt()
                 || self.outstanding().principal.is_zero()
                 || self.is_period_closed(first, row)
-                || self.is_marked_above_arrears(row, on)
+                || self.has_days_past_due_fallen(row, on)
                 || self.has_new_fixed_rate_from(on)
         };
         let is_past = from < on || (from == on && row.is_some_and(is_billed));

@@ -199,7 +199,7 @@ impl LoanLifecycle<'_> {
         if !self.row_defers_interest(index) {
             return row.due.interest;
         }
-        let as_of = self.actual_balance_cutoff().map(|day| self.repricing_cutoff(day));
+        let as_of = self.actual_balance_cutoff().map(|day| self.actual_balance_until(day));
         let mut exact = self.exact_interest_until(index, row.due_on, as_of);
         exact.add_exact(self.deferred_interest(index).into());
         exact.round(self.contract) + row.interest_carried

@@ -30,10 +30,10 @@ impl LoanLifecycle<'_> {
         let days = self.days_past_due_for_non_accrual(on);
         for row in self.rows.iter().filter(|row| days > 0 && !row.is_settled()) {
             if row.due_on <= on {
-                raise_past_due_mark(&mut self.interest_marks, row.key, days);
+                raise_past_due_mark(&mut self.interest_days_past_due_max, row.key, days);
             }
             if row.due_on <= on || row.outstanding().penalties.is_positive() {
-                raise_past_due_mark(&mut self.penalty_marks, row.key, days);
+                raise_past_due_mark(&mut self.penalty_days_past_due_max, row.key, days);
             }
         }
     }
@@ -42,8 +42,10 @@ impl LoanLifecycle<'_> {
     pub(super) fn highest_past_due_mark(&self) -> u32 {
         let marks = self.rows.iter().map(|row| {
             let unpaid = row.outstanding();
-            let interest = self.interest_marks.get(&row.key).filter(|_| unpaid.interest.is_positive());
-            let penalties = self.penalty_marks.get(&row.key).filter(|_| unpaid.penalties.is_positive());
+            let interest =
+                self.interest_days_past_due_max.get(&row.key).filter(|_| unpaid.interest.is_positive());
+            let penalties =
+                self.penalty_days_past_due_max.get(&row.key).filter(|_| unpaid.penalties.is_positive());
             interest.max(penalties).copied().unwrap_or(0)
         });
         marks.max().unwrap_or(0)
@@ -54,25 +56,27 @@ impl LoanLifecycle<'_> {
     pub(super) fn mark_arrears_rows_past_due(&mut self, days: u32, on: Day) {
         if self.event_behaviour.suspends_income_until_paid() && days > 0 {
             for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > on) {
-                raise_past_due_mark(&mut self.interest_marks, row.key, days);
+                raise_past_due_mark(&mut self.interest_days_past_due_max, row.key, days);
             }
-            raise_past_due_mark(&mut self.interest_marks, self.arrears_key, days);
-            raise_past_due_mark(&mut self.penalty_marks, self.arrears_key, days);
+            raise_past_due_mark(&mut self.interest_days_past_due_max, self.arrears_key, days);
+            raise_past_due_mark(&mut self.penalty_days_past_due_max, self.arrears_key, days);
         }
     }
 
     /// Returns whether a payment has lowered the days past due below a row's past-due mark. The row's interest
     /// may still be held in suspense although the loan accrues again, so it must not become unbilled accrued
     /// interest again.
-    pub(super) fn is_marked_above_arrears(&self, row: &Row, on: Day) -> bool {
-        self.interest_marks.get(&row.key).is_some_and(|days| *days > self.days_past_due_for_non_accrual(on))
+    pub(super) fn has_days_past_due_fallen(&self, row: &Row, on: Day) -> bool {
+        self.interest_days_past_due_max
+            .get(&row.key)
+            .is_some_and(|days| *days > self.days_past_due_for_non_accrual(on))
     }
 
     /// Records that penalties of a row were waived.
     pub(super) fn record_waived_penalty(&mut self, key: u32, amount: Money) {
         if self.event_behaviour.suspends_income_until_paid()
             && self.sold.is_none()
-            && let Some(days) = self.penalty_marks.get(&key)
+            && let Some(days) = self.penalty_days_past_due_max.get(&key)
         {
             self.waived_penalties.push((*days, amount));
         }
@@ -89,13 +93,14 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether a row's unpaid interest stays in suspense because of its past-due mark.
     pub(super) fn is_interest_held_in_suspense(&self, row: &Row, classes: &Classes) -> bool {
-        self.is_held_in_suspense(&self.interest_marks, row, classes)
+        self.is_held_in_suspense(&self.interest_days_past_due_max, row, classes)
     }
 
     /// Returns whether the marks affect the position, now or on a later day without a further event.
     pub(super) fn depends_on_past_due_marks(&self, classes: &Classes, as_of: Day) -> bool {
-        let is_held =
-            |row: &Row| !row.is_settled() && self.is_held_in_suspense(&self.penalty_marks, row, classes);
+        let is_held = |row: &Row| {
+            !row.is_settled() && self.is_held_in_suspense(&self.penalty_days_past_due_max, row, classes)
+        };
         !self.suspends_all_income(classes, as_of) && self.rows.iter().any(is_held)
     }
 
@@ -136,7 +141,7 @@ impl LoanLifecycle<'_> {
             if is_all || self.is_interest_held_in_suspense(row, classes) {
                 interest += row_interest.unpaid;
             }
-            if is_all || self.is_held_in_suspense(&self.penalty_marks, row, classes) {
+            if is_all || self.is_held_in_suspense(&self.penalty_days_past_due_max, row, classes) {
                 penalties += row.outstanding().penalties;
             }
         }
@@ -146,7 +151,10 @@ impl LoanLifecycle<'_> {
     /// Returns the penalties that were waived, and those that were written off, while they were in suspense.
     pub(super) fn penalties_cancelled_in_suspense(&self, classes: &Classes) -> (Money, Money) {
         let waived = self.waived_penalties.iter().filter(|(days, _)| classes.is_non_accrual(*days));
-        let held = self.rows.iter().filter(|row| self.is_held_in_suspense(&self.penalty_marks, row, classes));
+        let held = self
+            .rows
+            .iter()
+            .filter(|row| self.is_held_in_suspense(&self.penalty_days_past_due_max, row, classes));
         (waived.map(|(_, amount)| *amount).sum(), held.map(|row| row.written_off.penalties).sum())
     }
 }

@@ -195,7 +195,7 @@ impl Deposits {
             return None;
         }
         let is_valid = |record: &DepositRecord| {
-            to_usize(record.version) < versions && to_usize(record.last_step) <= deposits.steps.len()
+            to_usize(record.version) < versions && to_usize(record.last_balance_link) <= deposits.steps.len()
         };
         if !deposits.records.iter().all(is_valid) || !reader.has_only_zeros() {
             return None;

@@ -142,7 +142,7 @@ impl LoanLifecycle<'_> {
         row.waived += parts;
         let row_key = row.key;
         if parts.interest.is_positive() {
-            let mark = self.interest_marks.get(&row_key).copied().unwrap_or(0).max(days_past_due);
+            let mark = self.interest_days_past_due_max.get(&row_key).copied().unwrap_or(0).max(days_past_due);
             self.concessions.interest.push(WaivedInterest { row_key, mark, amount: parts.interest });
         }
         if self.charged_off.is_none() {

@@ -43,8 +43,10 @@ impl LoanLifecycle<'_> {
         }
         let scheduled: Money =
             self.fee_schedules.iter().map(|fee| fee.unearned_fee_on(first_of_month(day))).sum();
-        // A restructuring does not reset `interest_marks`, so it releases no fee that non-accrual has deferred.
-        let days_max = self.interest_marks.values().copied().fold(self.days_past_due(day), u32::max);
+        // A restructuring does not reset `interest_days_past_due_max`, so it releases no fee that non-accrual
+        // has deferred.
+        let days_max =
+            self.interest_days_past_due_max.values().copied().fold(self.days_past_due(day), u32::max);
         if loss.is_none() && !product.classes.is_non_accrual(days_max) {
             return scheduled;
         }

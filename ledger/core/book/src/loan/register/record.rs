@@ -45,9 +45,9 @@ pub(crate) struct LoanRecord {
     owed: u64,
     /// This field and the next three apply in the compact state. See [`CompactLoanState`].
     interest_paid: u64,
-    late_settled: u64,
-    late_paid: u64,
-    late_days: u64,
+    settled_penalty_interest: u64,
+    current_penalty_paid: u64,
+    overdue_principal_days: u64,
     /// The borrower's account.
     pub(crate) account: AccountSlot,
     /// The number of the loan's agreement.
@@ -101,9 +101,9 @@ impl LoanRecord {
             principal: to_money(self.principal),
             owed: to_money(self.owed),
             interest_paid: to_money(self.interest_paid),
-            settled_penalty_interest: to_money(self.late_settled),
-            current_penalty_paid: to_money(self.late_paid),
-            overdue_principal_days: u128::from(self.late_days),
+            settled_penalty_interest: to_money(self.settled_penalty_interest),
+            current_penalty_paid: to_money(self.current_penalty_paid),
+            overdue_principal_days: u128::from(self.overdue_principal_days),
             settled: self.settled,
             as_of: day_from_number(self.as_of),
         })
@@ -121,10 +121,10 @@ impl LoanRecord {
         self.principal = to_minor_units(compact.principal);
         self.owed = to_minor_units(compact.owed);
         self.interest_paid = to_minor_units(compact.interest_paid);
-        self.late_settled = to_minor_units(compact.settled_penalty_interest);
-        self.late_paid = to_minor_units(compact.current_penalty_paid);
-        self.late_days = u64::try_from(compact.overdue_principal_days)
-            .expect("bounded principal implies a bounded `late_days`");
+        self.settled_penalty_interest = to_minor_units(compact.settled_penalty_interest);
+        self.current_penalty_paid = to_minor_units(compact.current_penalty_paid);
+        self.overdue_principal_days = u64::try_from(compact.overdue_principal_days)
+            .expect("bounded principal implies a bounded `overdue_principal_days`");
         self.settled = compact.settled;
         self.as_of = compact.as_of.number();
     }
