@@ -10,6 +10,16 @@ use std::path::Path;
 /// The checkpoint size from which a ledger counts as large: a few million accounts.
 const LARGE_CHECKPOINT_BYTES_MIN: u64 = 64 << 20;
 
+/// The allocator settings of servers and benchmarks.
+pub(crate) const SERVER_TUNABLES: &str = "glibc.malloc.hugetlb=1";
+
+/// The allocator settings of a command that opens a large ledger. Each heap also grows by 32 MiB at a time, because the
+/// threads that read the checkpoint otherwise extend theirs for every page and block each other. That setting stops
+/// glibc from raising the other two thresholds, so they start at their maximum. Servers do without it, because it
+/// retains more free memory.
+pub(crate) const LARGE_LEDGER_TUNABLES: &str = "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432:\
+    glibc.malloc.mmap_threshold=33554432:glibc.malloc.trim_threshold=67108864";
+
 /// Returns whether the ledger in a directory needs a lot of memory.
 pub(crate) fn is_large_ledger(directory: &Path) -> bool {
     let Ok(files) = std::fs::read_dir(directory.join(fen_ledger::CHECKPOINT_FOLDER)) else { return false };
@@ -19,9 +29,9 @@ pub(crate) fn is_large_ledger(directory: &Path) -> bool {
         .any(|file| file.len() >= LARGE_CHECKPOINT_BYTES_MIN)
 }
 
-/// Re-executes the program with huge pages enabled. Returns only if that is unnecessary or fails.
+/// Re-executes the program with these allocator settings. Returns only if that is unnecessary or fails.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
-pub(crate) fn enable() {
+pub(crate) fn enable(tunables: &str) {
     use std::os::unix::process::CommandExt as _;
     use std::{env, process::Command};
     const GLIBC_TUNABLES_VARIABLE: &str = "GLIBC_TUNABLES";
@@ -36,9 +46,9 @@ pub(crate) fn enable() {
         command.arg0(name);
     }
     // `exec` returns only on failure, in which case normal pages are used.
-    let _exec_error = command.args(arguments).env(GLIBC_TUNABLES_VARIABLE, "glibc.malloc.hugetlb=1").exec();
+    let _exec_error = command.args(arguments).env(GLIBC_TUNABLES_VARIABLE, tunables).exec();
 }
 
 /// Does nothing: no equivalent is known on other platforms.
 #[cfg(not(all(target_os = "linux", target_env = "gnu")))]
-pub(crate) fn enable() {}
+pub(crate) fn enable(_tunables: &str) {}

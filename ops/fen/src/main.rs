@@ -220,10 +220,10 @@ enum Command {
 
 fn main() -> ExitCode {
     let fen: Cli = i18n::parse();
-    let has_large_ledger =
-        || option_value("--data").is_some_and(|data| huge_pages::is_large_ledger(Path::new(&data)));
-    if matches!(fen.command, Command::Start(_) | Command::Bench(_)) || has_large_ledger() {
-        huge_pages::enable();
+    if matches!(fen.command, Command::Start(_) | Command::Bench(_)) {
+        huge_pages::enable(huge_pages::SERVER_TUNABLES);
+    } else if option_value("--data").is_some_and(|data| huge_pages::is_large_ledger(Path::new(&data))) {
+        huge_pages::enable(huge_pages::LARGE_LEDGER_TUNABLES);
     }
     fen_loadgen::set_build_info(env!("FEN_COMMIT"), env!("FEN_PROFILE"));
     if writes_private_files(&fen.command) {
