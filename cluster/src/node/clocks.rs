@@ -23,7 +23,7 @@ use tokio::time::Instant;
 
 /// Maximum age of a usable sample.
 const SAMPLE_AGE_MAX: Duration = Duration::from_secs(5);
-/// Number of consecutive missed comparisons after which a peer is considered unresponsive. A busy peer may
+/// Number of consecutive missed clock samples after which a peer is considered unresponsive. A busy peer may
 /// miss a few.
 const MISSED_CLOCK_SAMPLES_MAX: u32 = 5;
 /// The skew threshold. Clocks synchronised over the network differ by a few milliseconds, so this offset

@@ -1,4 +1,5 @@
-//! Adds takings loans and provision relief to the portfolio, and reconciles them with the control accounts.
+//! Adds two items to the portfolio report: loans that are repaid from a share of sales, and the reduction in loss
+//! provisions for secured loans. Reconciles both with the control accounts.
 
 use crate::book::Book;
 use crate::loan::classes::Class;
