@@ -13,7 +13,7 @@ use fen_book::{
 use fen_deposits::{AnnualRate, DepositTerms};
 use fen_terms::Day;
 
-fn book_of(accounts: u64) -> (Book, u64) {
+fn book_with_accounts(accounts: u64) -> (Book, u64) {
     let mut book = Book::new();
     let mut clock = 1_000_000_000u64;
     let all: Vec<Account> = (0..accounts).map(build_account).collect();
@@ -24,12 +24,12 @@ fn book_of(accounts: u64) -> (Book, u64) {
     (book, clock)
 }
 
-fn apply(criterion: &mut Criterion) {
+fn bench_transfer_posting(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("apply");
     group.throughput(Throughput::Elements(EVENTS_MAX as u64)).sample_size(50);
     for accounts in [10_000u64, 1_000_000, 10_000_000] {
         for ids in [IdScheme::Time, IdScheme::Random] {
-            let (mut book, mut clock) = book_of(accounts);
+            let (mut book, mut clock) = book_with_accounts(accounts);
             let mut random = WorkloadRng::new(7);
             let mut next_id = 1u128;
             let name = BenchmarkId::new(format!("{ids:?}-ids"), accounts);
@@ -39,7 +39,7 @@ fn apply(criterion: &mut Criterion) {
                         next_id += EVENTS_MAX as u128;
                         random_transfers(&mut random, next_id, EVENTS_MAX, accounts, ids)
                     },
-                    |batch| clock = post(&mut book, &batch, clock),
+                    |batch| clock = post_batch(&mut book, &batch, clock),
                     criterion::BatchSize::LargeInput,
                 );
             });
@@ -77,12 +77,12 @@ fn open_deposits(book: &mut Book, mut clock: u64, accounts: u64) -> u64 {
     clock
 }
 
-fn earning(criterion: &mut Criterion) {
+fn bench_interest_bearing_transfers(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("earning");
     group.throughput(Throughput::Elements(EVENTS_MAX as u64)).sample_size(50);
     for accounts in [10_000u64, 1_000_000] {
         for earns in [false, true] {
-            let (mut book, mut clock) = book_of(accounts);
+            let (mut book, mut clock) = book_with_accounts(accounts);
             book.behave(Behaviour::NEWEST);
             clock = open_deposits(&mut book, clock, if earns { accounts } else { 1 });
             let (mut random, mut next_id) = (WorkloadRng::new(7), 1u128);
@@ -93,7 +93,7 @@ fn earning(criterion: &mut Criterion) {
                         next_id += EVENTS_MAX as u128;
                         random_transfers(&mut random, next_id, EVENTS_MAX, accounts, IdScheme::Time)
                     },
-                    |batch| clock = post(&mut book, &batch, clock),
+                    |batch| clock = post_batch(&mut book, &batch, clock),
                     criterion::BatchSize::LargeInput,
                 );
             });
@@ -102,7 +102,7 @@ fn earning(criterion: &mut Criterion) {
     group.finish();
 }
 
-fn post(book: &mut Book, batch: &[Transfer], clock: u64) -> u64 {
+fn post_batch(book: &mut Book, batch: &[Transfer], clock: u64) -> u64 {
     let clock = clock + batch.len() as u64;
     let reply = book.apply(&Command::CreateTransfers(batch), Timestamp::new(clock), &Prefetch::nothing());
     assert!(matches!(reply, Reply::Transfers(_)));
@@ -113,5 +113,5 @@ fn post(book: &mut Book, batch: &[Transfer], clock: u64) -> u64 {
     clock
 }
 
-criterion_group!(benches, apply, earning);
+criterion_group!(benches, bench_transfer_posting, bench_interest_bearing_transfers);
 criterion_main!(benches);

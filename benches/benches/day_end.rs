@@ -12,29 +12,29 @@ use fen_loadgen::measure::read_resident_memory;
 use std::time::{Duration, Instant};
 
 /// The days of April, as offsets from 1 March.
-const APRIL: std::ops::RangeInclusive<u64> = 31..=60;
+const APRIL_DAY_OFFSETS: std::ops::RangeInclusive<u64> = 31..=60;
 
 fn bank_with_loans(loans: u64) -> LendingBank {
     let mut bank = LendingBank::new(true);
-    bank.lend_in_march(loans);
+    bank.disburse_loans_over_march(loans);
     bank
 }
 
-fn day_end(criterion: &mut Criterion) {
+fn bench_day_end(criterion: &mut Criterion) {
     let configured = std::env::var("FEN_LOANS").ok().and_then(|text| text.parse().ok());
     let loans: u64 = configured.unwrap_or(1_000_000);
     let before = read_resident_memory().current;
-    let (mut bank, mut next) = (bank_with_loans(loans), *APRIL.start());
+    let (mut bank, mut next) = (bank_with_loans(loans), *APRIL_DAY_OFFSETS.start());
     println!(
         "{loans} borrowers with loans, {} bytes each",
         (read_resident_memory().current - before) / loans
     );
     let mut close_one_day = || {
-        if !APRIL.contains(&next) {
-            (bank, next) = (bank_with_loans(loans), *APRIL.start());
+        if !APRIL_DAY_OFFSETS.contains(&next) {
+            (bank, next) = (bank_with_loans(loans), *APRIL_DAY_OFFSETS.start());
         }
         let start = Instant::now();
-        bank.close(date_after_march_1(next));
+        bank.close_days_through(date_after_march_1(next));
         next += 1;
         start.elapsed()
     };
@@ -47,5 +47,5 @@ fn day_end(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, day_end);
+criterion_group!(benches, bench_day_end);
 criterion_main!(benches);

@@ -12,45 +12,45 @@ use fen_book::{CreateTransferStatus, EVENTS_MAX, Outcome, Reply, Timestamp, Tran
 use prost::Message;
 
 /// Encodes a request that carries the transfers as messages.
-fn typed(batch: &[Transfer]) -> Vec<u8> {
+fn encode_as_messages(batch: &[Transfer]) -> Vec<u8> {
     wire::CreateTransfersRequest { transfers: batch.iter().map(records::transfer_message).collect() }
         .encode_to_vec()
 }
 
 /// Encodes a request that carries the transfers as packed records.
-fn packed(batch: &[Transfer]) -> Vec<u8> {
+fn encode_as_packed_records(batch: &[Transfer]) -> Vec<u8> {
     wire::PackedBatch { records: records::pack_transfers(batch), ..wire::PackedBatch::default() }
         .encode_to_vec()
 }
 
-fn read_typed(request: &[u8]) -> Vec<Transfer> {
+fn decode_messages(request: &[u8]) -> Vec<Transfer> {
     let request = wire::CreateTransfersRequest::decode(request).expect("the request was just encoded");
     request.transfers.iter().map(|message| records::transfer(message).expect("a transfer")).collect()
 }
 
-fn read_packed(request: Bytes) -> Vec<Transfer> {
+fn decode_packed_records(request: Bytes) -> Vec<Transfer> {
     let request = wire::PackedBatch::decode(request).expect("the request was just encoded");
     records::unpack_transfers(&request.records).expect("complete records")
 }
 
-fn gateway_codec(criterion: &mut Criterion) {
+fn bench_gateway_codec(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("gateway_codec");
     for count in [1, EVENTS_MAX] {
         let batch = random_transfers(&mut WorkloadRng::new(7), 1, count, 10_000, IdScheme::Time);
         group.throughput(Throughput::Elements(count as u64));
         group.bench_function(BenchmarkId::new("packed, written", count), |bencher| {
-            bencher.iter(|| packed(&batch));
+            bencher.iter(|| encode_as_packed_records(&batch));
         });
-        let request = Bytes::from(packed(&batch));
+        let request = Bytes::from(encode_as_packed_records(&batch));
         group.bench_function(BenchmarkId::new("packed, read", count), |bencher| {
-            bencher.iter_batched(|| request.clone(), read_packed, BatchSize::SmallInput);
+            bencher.iter_batched(|| request.clone(), decode_packed_records, BatchSize::SmallInput);
         });
         group.bench_function(BenchmarkId::new("messages, written", count), |bencher| {
-            bencher.iter(|| typed(&batch));
+            bencher.iter(|| encode_as_messages(&batch));
         });
-        let request = typed(&batch);
+        let request = encode_as_messages(&batch);
         group.bench_function(BenchmarkId::new("messages, read", count), |bencher| {
-            bencher.iter(|| read_typed(&request));
+            bencher.iter(|| decode_messages(&request));
         });
         let outcome = |at| Outcome { timestamp: Timestamp::new(at), status: CreateTransferStatus::Created };
         let reply = Reply::Transfers((1..=count as u64).map(outcome).collect());
@@ -68,5 +68,5 @@ fn gateway_codec(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, gateway_codec);
+criterion_group!(benches, bench_gateway_codec);
 criterion_main!(benches);

@@ -8,17 +8,17 @@ use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use fen_benches::{IdScheme, WorkloadRng, random_transfers};
 use fen_book::{EVENTS_MAX, RecordNumber, TransferId};
 
-const CHUNKS: usize = 40;
-const ACCOUNTS: u64 = 10_000;
+const JOURNAL_CHUNK_COUNT: usize = 40;
+const ACCOUNT_COUNT: u64 = 10_000;
 
-fn id_index(criterion: &mut Criterion) {
+fn bench_transfer_id_lookup(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("id_index");
     group.sample_size(30);
     for ids in [IdScheme::Time, IdScheme::Random] {
         let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
-        let journal = fen_benches::create_sample_journal(dir.path(), CHUNKS, ACCOUNTS, ids);
+        let journal = fen_benches::create_sample_journal(dir.path(), JOURNAL_CHUNK_COUNT, ACCOUNT_COUNT, ids);
         let first = 1u128 << 40;
-        let batch = random_transfers(&mut WorkloadRng::new(99), first, EVENTS_MAX, ACCOUNTS, ids);
+        let batch = random_transfers(&mut WorkloadRng::new(99), first, EVENTS_MAX, ACCOUNT_COUNT, ids);
         let absent: Vec<TransferId> = batch.iter().map(|transfer| transfer.id).collect();
         group.throughput(Throughput::Elements(EVENTS_MAX as u64));
         group.bench_function(format!("a batch of absent {}-ids", ids.name()), |bencher| {
@@ -35,5 +35,5 @@ fn id_index(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, id_index);
+criterion_group!(benches, bench_transfer_id_lookup);
 criterion_main!(benches);

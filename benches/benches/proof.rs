@@ -17,27 +17,27 @@ use zerocopy::IntoBytes as _;
 /// The journal's sealed segments as subtrees, without the in-memory tail.
 struct SealedSegments<'a>(&'a Journal);
 
-const CHUNK_LEVEL: u32 = CHUNK_RECORDS.ilog2();
+const CHUNK_MERKLE_TREE_HEIGHT: u32 = CHUNK_RECORDS.ilog2();
 
 impl Subtrees for SealedSegments<'_> {
     type Fault = fen_store::journal::JournalError;
 
     fn whole(&mut self, level: u32, index: u64) -> Result<TreeHash, Self::Fault> {
         let number = |index: u64| u32::try_from(index).expect("the segment number fits in u32");
-        if level > CHUNK_LEVEL {
+        if level > CHUNK_MERKLE_TREE_HEIGHT {
             let left = self.whole(level - 1, 2 * index)?;
             return Ok(TreeHash::node(&left, &self.whole(level - 1, 2 * index + 1)?));
         }
-        if level == CHUNK_LEVEL {
+        if level == CHUNK_MERKLE_TREE_HEIGHT {
             return self.0.record_root(number(index));
         }
-        let levels_below = CHUNK_LEVEL - level;
+        let levels_below = CHUNK_MERKLE_TREE_HEIGHT - level;
         let tree = self.0.record_tree(number(index >> levels_below))?;
         Ok(tree.whole(level, index & ((1 << levels_below) - 1)).expect("the subtree is complete"))
     }
 }
 
-fn proof(criterion: &mut Criterion) {
+fn bench_merkle_proofs(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("proof");
     group.throughput(Throughput::Elements(CHUNK_RECORDS as u64)).sample_size(10);
     let chunk = full_chunks(1, 10_000, IdScheme::Time).remove(0).chunk;
@@ -84,5 +84,5 @@ fn proof(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, proof);
+criterion_group!(benches, bench_merkle_proofs);
 criterion_main!(benches);

@@ -12,7 +12,7 @@ use fen_terms::{
 };
 use std::hint::black_box;
 
-fn product(amortisation: Amortisation, rate: Rate, accrual: Accrual, periods: u16) -> Terms {
+fn sample_loan_terms(amortisation: Amortisation, rate: Rate, accrual: Accrual, periods: u16) -> Terms {
     Terms {
         principal: Money::new(1_000_000),
         rate,
@@ -37,7 +37,7 @@ fn product(amortisation: Amortisation, rate: Rate, accrual: Accrual, periods: u1
 }
 
 /// Returns the k-th loan's principal (500 to 300,000 yuan) and disbursement date (within four years).
-fn loan(k: u32) -> (Money, Day) {
+fn nth_principal_and_date(k: u32) -> (Money, Day) {
     let principal = 50_000 + u128::from(k) * 7_919 % 29_950_000;
     let day = 20_454 + i32::try_from(k * 31 % 1_461).expect("the day offset fits in i32");
     (Money::new(principal), Day::from_number(day).expect("a day"))
@@ -52,27 +52,27 @@ fn over_successive_loans(mut calculate: impl FnMut(u32)) -> impl FnMut() {
     }
 }
 
-fn schedules(criterion: &mut Criterion) {
+fn bench_repayment_schedules(criterion: &mut Criterion) {
     let percent = |text| Percent::parse(text).expect("a percentage");
     let yearly = |text| Rate::annual(percent(text));
     let daily = Rate::daily(percent("0.05"));
     let products = [
-        ("5 equal parts", product(Amortisation::EqualPrincipal, daily, Accrual::Daily, 5)),
-        ("12 level", product(Amortisation::EqualInstalment, yearly("7.2"), Accrual::Daily, 12)),
-        ("96 level", product(Amortisation::EqualInstalment, yearly("3.7"), Accrual::PerPeriod, 96)),
+        ("5 equal parts", sample_loan_terms(Amortisation::EqualPrincipal, daily, Accrual::Daily, 5)),
+        ("12 level", sample_loan_terms(Amortisation::EqualInstalment, yearly("7.2"), Accrual::Daily, 12)),
+        ("96 level", sample_loan_terms(Amortisation::EqualInstalment, yearly("3.7"), Accrual::PerPeriod, 96)),
     ];
     let mut group = criterion.benchmark_group("schedule");
     group.throughput(Throughput::Elements(1)).sample_size(20);
     for (name, terms) in products {
         let terms_of_loan = |k| {
-            let (principal, disbursed_on) = loan(k);
+            let (principal, disbursed_on) = nth_principal_and_date(k);
             Terms { principal, disbursed_on, ..terms.clone() }
         };
         let plain = Plain::of(&terms).expect("these terms qualify for the plain fast path");
         let mut rows = [Instalment::EMPTY; 96];
         group.bench_function(BenchmarkId::new("plain", name), |bencher| {
             bencher.iter(over_successive_loans(|k| {
-                let (principal, day) = loan(k);
+                let (principal, day) = nth_principal_and_date(k);
                 black_box(plain.rows(principal, day, &mut rows)).expect("a schedule");
             }));
         });
@@ -90,5 +90,5 @@ fn schedules(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, schedules);
+criterion_group!(benches, bench_repayment_schedules);
 criterion_main!(benches);

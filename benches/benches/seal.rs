@@ -23,7 +23,7 @@ fn new_journal() -> (Journal, impl Sized) {
     (journal, dir)
 }
 
-fn seal(criterion: &mut Criterion) {
+fn bench_segment_sealing(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("seal");
     group.throughput(Throughput::Elements(CHUNK_RECORDS as u64)).sample_size(20);
     for accounts in [10_000u64, 1_000_000] {
@@ -65,5 +65,5 @@ fn seal(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, seal);
+criterion_group!(benches, bench_segment_sealing);
 criterion_main!(benches);

@@ -7,14 +7,15 @@ use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_m
 use fen_benches::IdScheme;
 use fen_book::{AccountFilter, AccountSlot};
 
-const CHUNKS: usize = 20;
+const JOURNAL_CHUNK_COUNT: usize = 20;
 
-fn statement(criterion: &mut Criterion) {
+fn bench_account_statements(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("statement");
     group.sample_size(20);
     for accounts in [10_000u64, 100_000] {
         let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
-        let journal = fen_benches::create_sample_journal(dir.path(), CHUNKS, accounts, IdScheme::Time);
+        let journal =
+            fen_benches::create_sample_journal(dir.path(), JOURNAL_CHUNK_COUNT, accounts, IdScheme::Time);
         // In both workloads the account almost certainly has entries in the newest chunk. The walk starts in
         // the newest chunk that has one.
         let slot = AccountSlot::new(5);
@@ -48,5 +49,5 @@ fn statement(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, statement);
+criterion_group!(benches, bench_account_statements);
 criterion_main!(benches);

@@ -14,7 +14,7 @@ use std::sync::Arc;
 /// Number of segments that a checkpoint would still need.
 const RETAINED_SEGMENTS: u64 = 2;
 
-fn commit(wal: &mut Wal, index: &mut u64, body: &[u8], entries: u64) {
+fn append_and_commit(wal: &mut Wal, index: &mut u64, body: &[u8], entries: u64) {
     for _ in 0..entries {
         *index += 1;
         let timestamp = Timestamp::new(*index);
@@ -35,7 +35,7 @@ fn commit(wal: &mut Wal, index: &mut u64, body: &[u8], entries: u64) {
     }
 }
 
-fn wal(criterion: &mut Criterion) {
+fn bench_wal_commits(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("wal");
     group.sample_size(20);
     for (bytes, entries_per_commit) in [(128, 1), (128, 8), (128, 64), (8_189 * 128, 1), (8_189 * 128, 4)] {
@@ -48,11 +48,11 @@ fn wal(criterion: &mut Criterion) {
         let (body, mut index) = (vec![7u8; bytes], 0);
         group.throughput(Throughput::Bytes(bytes as u64 * entries_per_commit));
         group.bench_function(BenchmarkId::new(format!("{bytes} bytes"), entries_per_commit), |bencher| {
-            bencher.iter(|| commit(&mut wal, &mut index, &body, entries_per_commit));
+            bencher.iter(|| append_and_commit(&mut wal, &mut index, &body, entries_per_commit));
         });
     }
     group.finish();
 }
 
-criterion_group!(benches, wal);
+criterion_group!(benches, bench_wal_commits);
 criterion_main!(benches);

@@ -126,7 +126,7 @@ impl LendingBank {
     }
 
     /// Executes loan operations, all of which must succeed.
-    pub fn execute_all(&mut self, body: &[u8]) {
+    pub fn execute_loan_operations(&mut self, body: &[u8]) {
         let LoanReply::Orders(outcomes) = self.execute_loan_command(body) else {
             panic!("expected an Orders reply")
         };
@@ -205,7 +205,7 @@ impl LendingBank {
     }
 
     /// Makes the defaulting borrowers spend their entire loans.
-    pub fn spend_defaulters_loans(&mut self, numbers: impl Iterator<Item = u64>) {
+    pub fn empty_defaulters_accounts(&mut self, numbers: impl Iterator<Item = u64>) {
         let mut spent = Vec::new();
         for number in numbers.filter(|number| number % DEFAULTER_ONE_IN == 7) {
             self.last_id += 1;
@@ -220,12 +220,12 @@ impl LendingBank {
             });
         }
         for batch in spent.chunks(EVENTS_MAX) {
-            self.post_all(batch);
+            self.post_transfers(batch);
         }
     }
 
     /// Posts transfers, all of which must succeed.
-    pub fn post_all(&mut self, transfers: &[Transfer]) {
+    pub fn post_transfers(&mut self, transfers: &[Transfer]) {
         let Reply::Transfers(outcomes) = self.apply(&Command::CreateTransfers(transfers)) else {
             panic!("expected a Transfers reply")
         };
@@ -250,7 +250,7 @@ impl LendingBank {
     }
 
     /// Lends each customer 10,000.00 for a fee of 1,400.00, repaid by 13 % of their sales.
-    pub fn lend_against_takings(&mut self, numbers: Range<u64>) {
+    pub fn disburse_takings_loans(&mut self, numbers: Range<u64>) {
         let terms = TakingsTerms {
             amount: Amount::new(1_000_000),
             fee: Amount::new(140_000),
@@ -282,7 +282,7 @@ impl LendingBank {
     }
 
     /// Closes the days up to `through` and returns the number of loans that changed.
-    pub fn close(&mut self, through: BusinessDate) -> u64 {
+    pub fn close_days_through(&mut self, through: BusinessDate) -> u64 {
         let body = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
         let mut loans = 0;
         loop {
@@ -301,21 +301,21 @@ impl LendingBank {
 
     /// Lends to `borrowers` borrowers, spread evenly over thirty days, and lets the defaulters spend the
     /// money. The business date is then 1 April, and a thirtieth of the loans falls due on each day of April.
-    pub fn lend_in_march(&mut self, borrowers: u64) {
+    pub fn disburse_loans_over_march(&mut self, borrowers: u64) {
         self.open_borrower_accounts(0..borrowers);
         for day in 0..30 {
             if day > 0 {
-                self.close(date_after_march_1(day - 1));
+                self.close_days_through(date_after_march_1(day - 1));
             }
             let mut numbers = (day..borrowers).step_by(30).peekable();
             let batch_size = usize::try_from(OPERATIONS_PER_COMMAND).expect("the command size fits in usize");
             while numbers.peek().is_some() {
                 let batch: Vec<u64> = numbers.by_ref().take(batch_size).collect();
                 let body = self.encode_disbursements(batch.iter().copied(), date_after_march_1(day));
-                self.execute_all(&body);
-                self.spend_defaulters_loans(batch.into_iter());
+                self.execute_loan_operations(&body);
+                self.empty_defaulters_accounts(batch.into_iter());
             }
         }
-        self.close(date_after_march_1(30));
+        self.close_days_through(date_after_march_1(30));
     }
 }

@@ -11,7 +11,7 @@
 use crate::config::Config;
 use fen_access::Principal;
 use fen_access::principal::PrincipalKind;
-use fen_net::{CertificateAuthority, NODES_NAME, NetError, NodeId, certificate_expiry, node_name};
+use fen_net::{CertificateAuthority, NetError, NodeId, SHARED_NODE_DNS_NAME, certificate_expiry, node_name};
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
 use std::net::IpAddr;
@@ -127,7 +127,7 @@ impl CaDirectory {
         days: u16,
     ) -> Result<PathBuf, CertificateError> {
         fs::create_dir_all(dir).map_err(file_error(dir))?;
-        let node_names = [node_name(NodeId(node)), NODES_NAME.to_owned()];
+        let node_names = [node_name(NodeId(node)), SHARED_NODE_DNS_NAME.to_owned()];
         let names: Vec<String> = node_names.into_iter().chain(hosts.iter().cloned()).collect();
         let (text, key) = self.authority.issue_for_days(&names, days)?;
         let certificate = dir.join(format!("node-{node}.pem"));
@@ -251,7 +251,7 @@ impl CaDirectory {
 /// Returns the names for a node's certificate: its identities for peers and clients, and its host names and
 /// addresses.
 fn node_certificate_names(config: &Config) -> Vec<String> {
-    let mut names = vec![node_name(config.node_id()), NODES_NAME.to_owned()];
+    let mut names = vec![node_name(config.node_id()), SHARED_NODE_DNS_NAME.to_owned()];
     let advertised = [&config.advertise.client, &config.advertise.peer].into_iter().flatten();
     let advertised =
         advertised.filter_map(|address| address.rsplit_once(':')).map(|(host, _)| host.to_owned());
@@ -286,9 +286,9 @@ pub(crate) fn renew_expiring_certificates(dir: &Path, nodes: &[Config]) -> Resul
     let authority = CaDirectory::open(dir)?;
     nodes
         .into_iter()
-        .try_for_each(|node| authority.issue_node_certificate(node, fen_net::CERTIFICATE_DAYS))?;
+        .try_for_each(|node| authority.issue_node_certificate(node, fen_net::CERTIFICATE_VALIDITY_DAYS))?;
     if expires_soon(&client) {
-        authority.issue_client_certificate("client", dir, fen_net::CERTIFICATE_DAYS)
+        authority.issue_client_certificate("client", dir, fen_net::CERTIFICATE_VALIDITY_DAYS)
     } else {
         Ok(())
     }

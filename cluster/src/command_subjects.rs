@@ -5,7 +5,7 @@
 //! an operation.
 //!
 //! Some details are determined by the ledger, such as the currency of a loan or the amount of a reversed
-//! event, and only a shard can look them up ([`CommandFacts`]). The gateway lets such a command through, and
+//! event, and only a shard can look them up ([`AuthorisationFacts`]). The gateway lets such a command through, and
 //! the decision is made when the shard applies its log.
 //!
 //! | Module | Job |
@@ -24,13 +24,13 @@ mod moved_sums;
 
 pub(crate) use agreements::{agreement_operation, owning_customer_id};
 pub(crate) use authoriser::CommandAuthoriser;
-pub(crate) use facts::{CommandFacts, LedgerAndProduct, OrderDetails, ReservationDetails};
+pub(crate) use facts::{AuthorisationFacts, LedgerAndProduct, LoanEventDetails, ReservationDetails};
 pub(crate) use moved::{
     MovedAmount, amount_of_loan_event, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
     amounts_moved_by_loan_events, amounts_moved_by_records, posted_reservation_ids,
 };
 
-use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCoverage};
+use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult};
 use fen_access::{Operation, Permission};
 use fen_book::command::kind;
 use fen_book::loan::order::LoanAction;
@@ -63,11 +63,11 @@ pub(crate) fn operation_for_record_kind(record_kind: u16) -> Operation {
 }
 
 /// The initiator and submitter of standing instruction files.
-const STANDING_INITIATOR: &str = "standing instructions";
+const STANDING_INSTRUCTION_INITIATOR: &str = "standing instructions";
 
 /// Returns whether a file holds one day's standing instructions.
 pub(crate) fn is_standing_instruction_file(file: &BatchFile) -> bool {
-    file.initiator == STANDING_INITIATOR && file.submitted_by == STANDING_INITIATOR
+    file.initiator == STANDING_INSTRUCTION_INITIATOR && file.submitted_by == STANDING_INSTRUCTION_INITIATOR
 }
 
 /// Returns whether submitting the amount requires maker-checker approval, on its own or together with the
@@ -86,7 +86,7 @@ pub(crate) fn needs_approval(
     };
     matches!(
         powers.covers(Permission::SubmitFiles, &touched),
-        ScopeCoverage::AboveLimit(_) | ScopeCoverage::AboveDailyLimit(_)
+        ScopeCheckResult::AboveLimit(_) | ScopeCheckResult::AboveDailyLimit(_)
     )
 }
 

@@ -51,11 +51,11 @@ pub(crate) fn is_data_dir_mismatch(reason: &str, node: NodeId) -> bool {
 mod tests {
     use super::*;
 
-    const RELEASED_DENIAL_MESSAGE: &str = "write_off: it always takes two: a second person has to release it";
+    const LEGACY_DENIAL_MESSAGE: &str = "write_off: it always takes two: a second person has to release it";
 
     #[test]
     fn kind_of_denial_does_not_depend_on_its_message() {
-        for message in ["", "any wording", RELEASED_DENIAL_MESSAGE, &format!("{RELEASED_DENIAL_MESSAGE} ")] {
+        for message in ["", "any wording", LEGACY_DENIAL_MESSAGE, &format!("{LEGACY_DENIAL_MESSAGE} ")] {
             assert_eq!(decode_denial(encode_denial(message, true)).code().name(), "approval_required");
             assert_eq!(decode_denial(encode_denial(message, false)).code().name(), "permission_denied");
         }
@@ -64,7 +64,7 @@ mod tests {
     #[test]
     fn kind_of_directory_denial_does_not_depend_on_its_message() {
         use fen_access::denial::encode;
-        for message in ["", "any wording", RELEASED_DENIAL_MESSAGE] {
+        for message in ["", "any wording", LEGACY_DENIAL_MESSAGE] {
             let decode = |needs_approval| decode_directory_rejection(encode(message, needs_approval));
             assert_eq!(decode(false), ServeError::Forbidden(message.to_owned()));
             assert_eq!(decode(true), ServeError::NeedsApproval(message.to_owned()));
@@ -72,7 +72,7 @@ mod tests {
         // Released peers look for these phrases in the whole response.
         let released = |encoded: String| rejection_code(&encoded, ErrorCode::InvalidRequest);
         assert_eq!(released(encode("grant: person/li lacks the role", false)), ErrorCode::PermissionDenied);
-        assert_eq!(released(encode(RELEASED_DENIAL_MESSAGE, true)), ErrorCode::ApprovalRequired);
+        assert_eq!(released(encode(LEGACY_DENIAL_MESSAGE, true)), ErrorCode::ApprovalRequired);
     }
 
     #[test]
@@ -86,16 +86,16 @@ mod tests {
             assert_eq!(decode_directory_rejection(denial.to_string()).code(), ErrorCode::PermissionDenied);
         }
         assert_eq!(decode(&encode_denial("", true)), ErrorCode::ApprovalRequired);
-        let pending = fen_access::proposal::pending_message(RELEASED_DENIAL_MESSAGE, 7);
+        let pending = fen_access::proposal::pending_message(LEGACY_DENIAL_MESSAGE, 7);
         assert_eq!(decode(&pending), ErrorCode::AwaitingApproval { proposal: 7 });
     }
 
     #[test]
     fn released_encoding_is_unchanged() {
-        assert_eq!(encode_denial(RELEASED_DENIAL_MESSAGE, true), RELEASED_DENIAL_MESSAGE);
+        assert_eq!(encode_denial(LEGACY_DENIAL_MESSAGE, true), LEGACY_DENIAL_MESSAGE);
         assert_eq!(
-            decode_denial(RELEASED_DENIAL_MESSAGE.to_owned()),
-            ServeError::NeedsApproval(RELEASED_DENIAL_MESSAGE.to_owned())
+            decode_denial(LEGACY_DENIAL_MESSAGE.to_owned()),
+            ServeError::NeedsApproval(LEGACY_DENIAL_MESSAGE.to_owned())
         );
     }
 }

@@ -505,7 +505,7 @@ impl PemCredentials {
             authority: self.authority.clone(),
             certificate: self.certificate.clone(),
             key: self.key.clone(),
-            server_name: fen_net::NODES_NAME.to_owned(),
+            server_name: fen_net::SHARED_NODE_DNS_NAME.to_owned(),
         }
     }
 }
@@ -540,7 +540,7 @@ mod tests {
     }
 
     #[test]
-    fn entry_uses_advertised_or_listen_address() {
+    fn node_entry_uses_advertised_or_listen_address() {
         let entry = |text: &str| {
             let dir = tempfile::tempdir().unwrap();
             let file = dir.path().join("node.toml");

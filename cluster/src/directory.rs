@@ -34,10 +34,10 @@ pub(crate) use followed_split::{SHARD_COPY_LOG_INDEX, SplitEvent};
 pub use machine::DirectoryMachine;
 pub(crate) use machine::{
     DIRECTORY_STATE_DIR, DirectoryBackup, IDLE_ENTRY_TAG, idle_entry_batch, log_time_of,
-    registry_entry_batch, registry_entry_batch_at, registry_entry_batch_by,
+    registry_batch_with_log_time, registry_batch_with_requester, registry_entry_batch,
 };
 pub(crate) use node_removal::NODE_REMOVAL_BEHAVIOUR_MIN as LEAVING_SINCE;
-pub use site::{FollowedEntry, SiteChange, SiteFence, SplitCopy, Standby, Takeover};
+pub use site::{PrimarySiteEntry, SiteChange, SiteFence, SplitCopyOrigin, Standby, Takeover};
 pub use skipped::{ReportedCommandFailure, SkippedCommand};
 pub use split_abort::SplitChange;
 
@@ -276,7 +276,7 @@ impl Directory {
 
     /// Returns whether transfers may pass through clearing accounts. A split converts some reservations even if
     /// it is abandoned and leaves a single shard.
-    pub(crate) fn may_have_clearing(&self) -> bool {
+    pub(crate) fn may_use_clearing_accounts(&self) -> bool {
         self.next_shard_number() > 2
     }
 

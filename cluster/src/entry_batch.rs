@@ -25,7 +25,7 @@ use thiserror::Error;
 
 const ENTRY_BATCH_VERSION: u16 = 1;
 /// The version of an entry replicated from the primary site.
-const FOLLOWED_ENTRY_VERSION: u16 = 2;
+const REPLICATED_ENTRY_VERSION: u16 = 2;
 /// The version of the entry that marks the end of replication.
 const REPLICATION_END_VERSION: u16 = 3;
 const HEADER_BYTES: usize = 16;
@@ -167,7 +167,7 @@ pub(crate) enum EntryBatchOrigin {
 /// one without commands.
 pub(crate) fn to_standby_entry(entry_batch: Option<&[u8]>, index: u64) -> Bytes {
     let mut bytes = BytesMut::from(entry_batch.unwrap_or(&[0; HEADER_BYTES]));
-    bytes[..2].copy_from_slice(&FOLLOWED_ENTRY_VERSION.to_le_bytes());
+    bytes[..2].copy_from_slice(&REPLICATED_ENTRY_VERSION.to_le_bytes());
     bytes[4..8].copy_from_slice(&index.to_le_bytes()[..4]);
     bytes.freeze()
 }
@@ -182,7 +182,7 @@ pub(crate) fn replication_end_entry() -> Bytes {
 /// Returns the origin of an entry batch.
 pub(crate) fn entry_batch_origin(entry_batch: &[u8]) -> EntryBatchOrigin {
     match entry_batch.first_chunk::<8>() {
-        Some([version @ .., _, _, a, b, c, d]) if *version == FOLLOWED_ENTRY_VERSION.to_le_bytes() => {
+        Some([version @ .., _, _, a, b, c, d]) if *version == REPLICATED_ENTRY_VERSION.to_le_bytes() => {
             EntryBatchOrigin::Followed(u32::from_le_bytes([*a, *b, *c, *d]))
         }
         Some([version @ .., _, _, _, _, _, _]) if *version == REPLICATION_END_VERSION.to_le_bytes() => {
@@ -229,7 +229,7 @@ pub(crate) fn parse_stored_commands(mut entry_batch: Bytes) -> Result<Vec<Stored
     }
     let (version, count) = (entry_batch.get_u16_le(), entry_batch.get_u16_le());
     entry_batch.advance(HEADER_BYTES - 4);
-    if ![ENTRY_BATCH_VERSION, FOLLOWED_ENTRY_VERSION].contains(&version) {
+    if ![ENTRY_BATCH_VERSION, REPLICATED_ENTRY_VERSION].contains(&version) {
         return Err(EntryBatchError::UnsupportedVersion(version));
     }
     let mut commands = Vec::with_capacity(usize::from(count).min(COMMANDS_PER_ENTRY_MAX));
@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn batch_carries_log_time_and_only_pulses_are_idle() {
+    fn batch_carries_log_time_and_only_clock_ticks_count_as_idle() {
         let entry_batch = |kinds: &[(u16, usize)], time| {
             let mut packer = EntryBatchPacker::default();
             for (kind, bytes) in kinds {
@@ -357,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_batch_fits_alone() {
+    fn largest_command_fits_into_an_empty_entry_batch() {
         let mut packer = EntryBatchPacker::default();
         assert!(packer.has_capacity_for(fen_book::EVENTS_MAX * 128));
         packer

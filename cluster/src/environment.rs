@@ -28,7 +28,7 @@ pub trait ApplyObserver: Send + Sync {
     fn on_apply(&self, shard: u32, position: LogPosition, entry_batch: &EntryBatch);
 
     /// Called before a shard starts as a copy of its parent's state after `applied` commands.
-    fn on_copy(&self, shard: u32, parent: u32, applied: u64);
+    fn on_shard_copy(&self, shard: u32, parent: u32, applied: u64);
 }
 
 /// The runtime dependencies of a node. See the module documentation.

@@ -99,12 +99,12 @@ impl ServeError {
 /// Returns a code and its fields, as HTTP headers or gRPC metadata.
 pub(crate) fn error_code_headers(code: ErrorCode) -> HeaderMap {
     let mut headers = HeaderMap::new();
-    headers.insert(fen_api::ERROR_CODE_KEY, HeaderValue::from_static(code.name()));
+    headers.insert(fen_api::ERROR_CODE_METADATA_KEY, HeaderValue::from_static(code.name()));
     if let Some(proposal) = code.proposal() {
-        headers.insert(fen_api::PROPOSAL_KEY, HeaderValue::from(proposal));
+        headers.insert(fen_api::PROPOSAL_ID_METADATA_KEY, HeaderValue::from(proposal));
     }
     if let Some(shard) = code.shard() {
-        headers.insert(fen_api::SHARD_KEY, HeaderValue::from(shard));
+        headers.insert(fen_api::UNAVAILABLE_SHARD_METADATA_KEY, HeaderValue::from(shard));
     }
     headers
 }

@@ -121,7 +121,7 @@ impl CallContext {
     fn from_metadata(metadata: &MetadataMap) -> Self {
         let text = |key: &str| metadata.get(key).and_then(|value| value.to_str().ok());
         let shortened =
-            text(fen_api::TIMEOUT_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
+            text(fen_api::TIMEOUT_METADATA_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
         let shortened = shortened.map(|timeout| timeout.min(DEFAULT_CALL_TIMEOUT));
         Self::with_consistency(
             text("grpc-timeout").and_then(parse_grpc_timeout).or(shortened),
@@ -130,7 +130,7 @@ impl CallContext {
     }
 
     /// Returns a call with the same deadline that only leaders serve.
-    fn leaders_only(&self) -> Self {
+    fn with_leader_only_reads(&self) -> Self {
         Self {
             deadline: self.deadline,
             allows_replica_reads: false,

@@ -17,7 +17,7 @@ use crate::config::{
 };
 use crate::error::NodeError;
 use fen_api::{Client, ClientError, ClientOptions, wire};
-use fen_net::CERTIFICATE_DAYS;
+use fen_net::CERTIFICATE_VALIDITY_DAYS;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
@@ -170,7 +170,7 @@ impl LocalClusterLayout {
         let cluster = uuid::Uuid::now_v7().simple().to_string();
         let ca = if self.is_plaintext { None } else { Some(CaDirectory::open_or_create(directory)?) };
         if let Some(ca) = &ca {
-            ca.issue_client_certificate("client", directory, CERTIFICATE_DAYS)?;
+            ca.issue_client_certificate("client", directory, CERTIFICATE_VALIDITY_DAYS)?;
         }
         for (index, file) in (0..self.nodes).zip(&files) {
             let config =
@@ -178,7 +178,7 @@ impl LocalClusterLayout {
             let text = toml::to_string(&config).map_err(|error| io_error(error.to_string()))?;
             write_owner_only_file(file, &text).map_err(|error| io_error(error.to_string()))?;
             if let Some(ca) = &ca {
-                ca.issue_node_certificate(&Config::read(file)?, CERTIFICATE_DAYS)?;
+                ca.issue_node_certificate(&Config::read(file)?, CERTIFICATE_VALIDITY_DAYS)?;
             }
         }
         Ok(files)
@@ -333,7 +333,7 @@ impl LocalCluster {
     /// # Errors
     /// Returns an error if the process cannot be started.
     pub fn start_node(&mut self, index: usize) -> Result<(), LocalError> {
-        self.start_node_under(index, &[])
+        self.start_node_with_wrapper(index, &[])
     }
 
     /// Like [`LocalCluster::start_node`], but for this start only, runs the node through a wrapper command
@@ -341,7 +341,7 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Returns the same errors as [`LocalCluster::start_node`].
-    pub fn start_node_under(&mut self, index: usize, wrapper: &[&str]) -> Result<(), LocalError> {
+    pub fn start_node_with_wrapper(&mut self, index: usize, wrapper: &[&str]) -> Result<(), LocalError> {
         let threads = self.threads_per_node();
         let node = &mut self.nodes[index];
         if node.child.is_some() {
@@ -446,7 +446,7 @@ impl LocalCluster {
         let config = Config::read(&file)?;
         if !is_plaintext {
             let data_directory = file.parent().unwrap_or(Path::new(""));
-            CaDirectory::open(data_directory)?.issue_node_certificate(&config, CERTIFICATE_DAYS)?;
+            CaDirectory::open(data_directory)?.issue_node_certificate(&config, CERTIFICATE_VALIDITY_DAYS)?;
         }
         let addresses = (id, config.peer_address, config.client_address);
         *node = LocalNode { file, config, child: None };

@@ -65,7 +65,7 @@ impl LogPrefixScanner {
 
     /// Returns whether the next entry, whose log time is `time` or 0, belongs to the cut. Once an entry is
     /// excluded, so are all later ones.
-    pub fn admit_next_entry(&mut self, time: u64) -> bool {
+    pub fn next_entry_is_within_cut(&mut self, time: u64) -> bool {
         self.latest = self.latest.max(time);
         self.latest <= self.until
     }
@@ -104,12 +104,12 @@ mod tests {
     }
 
     #[test]
-    fn cut_ends_at_the_first_later_entry() {
+    fn consistent_cut_ends_before_the_first_later_entry() {
         let mut cut = LogPrefixScanner::new(10, 3);
         assert_eq!(
-            [4, 0, 10, 2, 11, 5].map(|time| cut.admit_next_entry(time)),
+            [4, 0, 10, 2, 11, 5].map(|time| cut.next_entry_is_within_cut(time)),
             [true, true, true, true, false, false]
         );
-        assert!(!LogPrefixScanner::new(10, 11).admit_next_entry(0));
+        assert!(!LogPrefixScanner::new(10, 11).next_entry_is_within_cut(0));
     }
 }

@@ -24,7 +24,7 @@ use crate::node::payer_texts::{RemittanceTextStore, catch_up};
 use crate::node::repair::{self, SnapshotFetcher};
 use crate::node::router::ShardRouter;
 use crate::node::stale_disk::{self, DiskIdentityRecords};
-use crate::node::upgrade::is_too_old;
+use crate::node::upgrade::release_too_old_reason;
 use crate::node::{
     NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,
     leadership_transfer, log_notices, reconciler, security_courier, standby, zone,
@@ -40,7 +40,7 @@ use fen_net::{
 };
 use fen_raft::{
     GroupContext, GroupId, GroupRegistry, LogWriter, Members, Peer, ReplicationGroup, SnapshotInbox,
-    SnapshotMark,
+    SnapshotMetadata,
 };
 use fen_store::disk_space::DiskSpace;
 use futures_util::future::BoxFuture;
@@ -73,7 +73,7 @@ pub struct Node {
 const BOOTSTRAP_STAGGER: Duration = Duration::from_secs(1);
 
 /// Interval between attempts to copy another shard's ledger.
-const COPY_RETRY_INTERVAL: Duration = Duration::from_millis(200);
+const SHARD_COPY_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Interval between attempts to start a shard that failed to start; a peer that it needs may not be up yet.
 const START_RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -140,7 +140,7 @@ impl Node {
             .with_peer_versions(peer_versions.clone());
         let (machine, changes) =
             DirectoryMachine::open(environment.disk.clone(), Path::new(directory::DIRECTORY_STATE_DIR))?;
-        if let Some(reason) = is_too_old(environment.release, &changes.borrow()) {
+        if let Some(reason) = release_too_old_reason(environment.release, &changes.borrow()) {
             return Err(NodeError::Data(reason));
         }
         let router = ShardRouter::new(node, links.clone(), changes.clone(), environment.clock.clone());
@@ -271,14 +271,14 @@ impl Node {
     pub async fn wait_until_failed(&self) -> FatalError {
         let (mut failed, mut changes, mut stale) =
             (self.failed.clone(), self.changes.clone(), self.stale.clone());
-        let too_old = changes.wait_for(|directory| is_too_old(self.release, directory).is_some());
+        let too_old = changes.wait_for(|directory| release_too_old_reason(self.release, directory).is_some());
         tokio::select! {
             failed = failed.wait_for(Option::is_some) => match failed {
                 Ok(reason) => FatalError::Log(reason.clone().unwrap_or_default()),
                 Err(_closed) => FatalError::Log("the log writer thread has exited".to_owned()),
             },
             Ok(directory) = too_old => {
-                FatalError::ReleaseTooOld(is_too_old(self.release, &directory).unwrap_or_default())
+                FatalError::ReleaseTooOld(release_too_old_reason(self.release, &directory).unwrap_or_default())
             }
             Ok(reason) = stale.wait_for(Option::is_some) => {
                 FatalError::StaleDisk(reason.clone().unwrap_or_default())
@@ -404,7 +404,7 @@ impl ShardStarter {
                 }
                 if let Some(proposer) = self.router.proposer(GroupId(shard.group)) {
                     let is_initialized = !proposer.group().status().voters.is_empty();
-                    if is_initialized || !self.makes_final_copy(shard, &directory) {
+                    if is_initialized || !self.must_make_final_split_copy(shard, &directory) {
                         continue;
                     }
                     // Stop the shard to replace its preliminary copy of the parent's ledger with the final one.
@@ -412,7 +412,7 @@ impl ShardStarter {
                 }
                 match Box::pin(self.start_shard(shard, &directory)).await {
                     Ok(ShardStartOutcome::Yes) => {}
-                    Ok(ShardStartOutcome::NotYet) => retry_after = Some(COPY_RETRY_INTERVAL),
+                    Ok(ShardStartOutcome::NotYet) => retry_after = Some(SHARD_COPY_RETRY_INTERVAL),
                     Err(error) => {
                         tracing::error!(shard = shard.group, fault = %error, "shard failed to start; retrying");
                         retry_after = retry_after.or(Some(START_RETRY_INTERVAL));
@@ -445,9 +445,9 @@ impl ShardStarter {
     }
 
     /// Returns whether this node must now make the final copy that a new shard starts from.
-    fn makes_final_copy(&self, shard: &ShardEntry, directory: &Directory) -> bool {
+    fn must_make_final_split_copy(&self, shard: &ShardEntry, directory: &Directory) -> bool {
         let split = directory.active_split().filter(|split| split.shard.group == shard.group);
-        split.is_some_and(|split| split.copying_nodes().contains(&self.config.node))
+        split.is_some_and(|split| split.nodes_making_final_copy().contains(&self.config.node))
     }
 
     /// Ensures that a new shard has its initial copy of the parent's ledger. Every replica fetches a
@@ -469,16 +469,16 @@ impl ShardStarter {
             let store = shard_dir.open_checkpoint_store()?;
             (store.generation_number() > 0, read_snapshot_mark(store.header())?.position.is_some())
         };
-        let (at_least, mark) = if self.makes_final_copy(shard, directory) {
+        let (at_least, mark) = if self.must_make_final_split_copy(shard, directory) {
             let peer = |node: &u64| {
                 let entry = directory.node_entry(NodeId(*node))?;
                 Some((NodeId(*node), Peer { address: entry.peer_address.clone() }))
             };
-            let voters: Option<Members> = shard_split.copying_nodes().iter().map(peer).collect();
+            let voters: Option<Members> = shard_split.nodes_making_final_copy().iter().map(peer).collect();
             let (Some(at), Some(voters)) = (shard_split.released_at, voters) else { return Ok(false) };
-            (at, SnapshotMark::initial(&voters))
+            (at, SnapshotMetadata::initial(&voters))
         } else {
-            (0, SnapshotMark::default())
+            (0, SnapshotMetadata::default())
         };
         // Once customers are paused, the other replicas get what they are missing from the first bootstrap
         // node.

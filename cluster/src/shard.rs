@@ -41,8 +41,8 @@ pub mod slot_ownership;
 pub(crate) mod snapshot;
 pub(crate) mod tally;
 
-pub(crate) use checkpoint_tables::{TIME_PAGE, decode_latest_log_time, restore_ledger};
+pub(crate) use checkpoint_tables::{CHECKPOINT_TIME_PAGE, decode_latest_log_time, restore_ledger};
 pub use machine::ShardMachine;
-pub(crate) use machine::followed::set_last_followed_index;
+pub(crate) use machine::followed::set_replicated_primary_index;
 pub(crate) use machine::shard_dir;
 pub(crate) use meta::{read_snapshot_mark, replace_snapshot_mark};

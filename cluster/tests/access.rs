@@ -13,7 +13,7 @@ use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, wire};
 use fen_book::non_money::Applied;
 use fen_book::{AccountId, CreateTransferStatus, LimitChange};
 use fen_ledger::Change;
-use fen_net::{CertificateAuthority, NODES_NAME};
+use fen_net::{CertificateAuthority, SHARED_NODE_DNS_NAME};
 use std::time::Duration;
 use test_cluster::{BANK, CLIENT_OPTIONS, TestCluster, customer, pay, post};
 
@@ -38,7 +38,7 @@ fn client_of(addresses: &[String], ca: &CertificateAuthority, name: &str) -> Cli
         authority: ca.certificate().to_owned(),
         certificate,
         key,
-        server_name: NODES_NAME.to_owned(),
+        server_name: SHARED_NODE_DNS_NAME.to_owned(),
     };
     let options = ClientOptions { security: Some(security), ..CLIENT_OPTIONS };
     Client::new(addresses, options).unwrap()

@@ -20,7 +20,7 @@ const CUSTOMERS: u64 = 40;
 /// Payments per call.
 const PAYMENTS_PER_CALL: u64 = 5;
 /// Minimum number of payments between two restore points.
-const PAYMENTS_BETWEEN_POINTS: u64 = 100;
+const PAYMENTS_BETWEEN_RESTORE_POINTS: u64 = 100;
 const TIMEOUT: Duration = Duration::from_mins(2);
 
 fn now() -> u64 {
@@ -71,7 +71,7 @@ async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool)
 /// Waits for some more payments and returns the current time.
 async fn wait_for_payments(load: &PaymentLoadState) -> u64 {
     let calls = || u64::try_from(load.calls.lock().unwrap().len()).unwrap();
-    let enough = calls() + PAYMENTS_BETWEEN_POINTS / PAYMENTS_PER_CALL;
+    let enough = calls() + PAYMENTS_BETWEEN_RESTORE_POINTS / PAYMENTS_PER_CALL;
     wait_until("payments should continue", async || calls() >= enough).await;
     now()
 }

@@ -71,7 +71,7 @@ async fn balances(test_cluster: &TestCluster) -> Vec<(u128, u128, u128, u128)> {
 /// Takes a backup that reads everything with the first keys and an incremental one with the second, until both
 /// share their copy of the cluster directory. A directory that has changed in between, as after an election, is
 /// written with the second keys.
-async fn take_until_directory_is_shared(
+async fn back_up_until_directory_file_is_reused(
     client: &Client,
     path: &Path,
     keys: impl Fn() -> (backup::BackupDirectory, backup::BackupDirectory),
@@ -254,7 +254,7 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
 
     // After a backup that reads everything, the new key alone can restore it.
     let both = || encrypted_with(&[&newer, &key]);
-    take_until_directory_is_shared(&test_cluster.client, directory.path(), || {
+    back_up_until_directory_file_is_reused(&test_cluster.client, directory.path(), || {
         (encrypted_with(&[&key, &newer]), both())
     })
     .await;

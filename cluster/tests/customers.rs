@@ -11,8 +11,8 @@ use fen_cluster::backup::{self, RestorePoint};
 use fen_cluster::{ArchiveConfig, Config, NodeResourceLimits};
 use fen_customers::backup::{BackupDirs, back_up, restore};
 use fen_customers::{
-    CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryKey,
-    SealedEntry,
+    CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, CustomerStore, DetailField,
+    EntryEncryptionKey, SealedEntry,
 };
 use fen_net::ReleaseVersions;
 use futures_util::future::join_all;
@@ -66,7 +66,7 @@ fn searchable_customers(file: &dyn CustomerFile) -> Vec<u64> {
     found
 }
 
-fn key_of(file: &dyn CustomerFile, customer: u64) -> EntryKey {
+fn customer_entry_key(file: &dyn CustomerFile, customer: u64) -> EntryEncryptionKey {
     let mut cursor = 0;
     loop {
         let page = file.export(cursor).unwrap();
@@ -89,7 +89,7 @@ fn any_file_contains(path: &Path, needle: &[u8]) -> bool {
     bytes.windows(needle.len()).any(|window| window[0] == needle[0] && window == needle)
 }
 
-fn has_key(config: &Config, key: &EntryKey) -> bool {
+fn has_key(config: &Config, key: &EntryEncryptionKey) -> bool {
     any_file_contains(&config.data.join("customer-keys"), key)
         || any_file_contains(&config.data.join("customers"), key)
 }
@@ -136,7 +136,7 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
         file.upsert_customers(customers_with_names(1..=20)).unwrap();
         store_payment_description(file, 1);
         store_payment_description(file, 2);
-        key_of(file, 2)
+        customer_entry_key(file, 2)
     })
     .await;
     wait_until("every replica has the key", async || {
@@ -216,7 +216,7 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
         file.upsert_customers(customers_with_names(1..=10)).unwrap();
         store_payment_description(file, 1);
         store_payment_description(file, 2);
-        key_of(file, 2)
+        customer_entry_key(file, 2)
     })
     .await;
     assert!(cluster.configs[2].data.join("customers").exists());
@@ -248,7 +248,7 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
 }
 
 /// Starts a cluster with its own id on the data that `prepare` writes.
-async fn start_from(prepare: impl FnOnce(&[Config])) -> TestCluster {
+async fn start_cluster_on_prepared_data(prepare: impl FnOnce(&[Config])) -> TestCluster {
     TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
         for config in configs.iter_mut() {
             "feed".clone_into(&mut config.cluster);
@@ -273,13 +273,13 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
         .await;
     init(&primary, 1).await;
     let key = with_customer_file(&primary, 0, |file| {
-        file.upsert_customers(customers_with_names(1..=3)).map(|_| key_of(file, 2)).unwrap()
+        file.upsert_customers(customers_with_names(1..=3)).map(|_| customer_entry_key(file, 2)).unwrap()
     })
     .await;
     backup::take_backup(&primary.client, backups.as_path(), false, &|_progress| {}).await.unwrap();
     let nanoseconds =
         u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos()).unwrap();
-    let north = start_from(|configs| {
+    let north = start_cluster_on_prepared_data(|configs| {
         backup::restore_standby(backups.as_path(), (None, "north", &archive), configs, None, &|_| {})
             .unwrap();
     })
@@ -318,7 +318,7 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
 
     // Customer 2 existed at that time and is in the backup, but was erased since.
     let point = RestorePoint { nanoseconds, archive };
-    let restored = start_from(|configs| {
+    let restored = start_cluster_on_prepared_data(|configs| {
         backup::restore_to_point_in_time(backups.as_path(), (None, &point), configs, None, &|_| {}).unwrap();
     })
     .await;
@@ -327,7 +327,7 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     })
     .await;
     drop(restored);
-    let restored = start_from(|configs| {
+    let restored = start_cluster_on_prepared_data(|configs| {
         backup::restore(backups.as_path(), None, configs, None, &|_| {}).unwrap();
         restore(&dirs, &CustomerStore::new(configs[1].data.join("customers"), 0)).unwrap();
     })

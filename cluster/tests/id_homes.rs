@@ -41,7 +41,7 @@ async fn statuses(cluster: &TestCluster, op: &str, events: Vec<Value>) -> Vec<St
     results.map(|result| result["status"].as_str().unwrap().to_owned()).collect()
 }
 
-async fn open_bank(cluster: &TestCluster) {
+async fn create_accounts_and_product(cluster: &TestCluster) {
     cluster.open_accounts(&(1..=CUSTOMERS + 1).map(AccountId::new).collect::<Vec<_>>()).await;
     assert_eq!(execute_status(&cluster.client, PRODUCT).await, "created");
 }
@@ -111,9 +111,9 @@ async fn write_orphan_forwarding_record(cluster: &TestCluster, home: u32, loan: 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unused_records_do_not_block_an_id() {
+async fn orphaned_forwarding_records_do_not_block_an_id() {
     let cluster = TestCluster::bootstrap(3, None).await;
-    open_bank(&cluster).await;
+    create_accounts_and_product(&cluster).await;
     let [first, second, third] =
         [1, 2, 3].map(|shard| ids_homed_on_shard(&cluster, shard, 1).next().unwrap());
     let mut loans = ids_homed_on_shard(&cluster, 3, 100);
@@ -144,7 +144,7 @@ async fn unused_records_do_not_block_an_id() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn records_are_written_by_the_upgrade_and_follow_a_split() {
+async fn forwarding_records_are_backfilled_on_upgrade_and_survive_a_split() {
     let mut cluster =
         TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
             .await;
@@ -155,7 +155,7 @@ async fn records_are_written_by_the_upgrade_and_follow_a_split() {
         client_address: config.client_address.to_string(),
     });
     cluster.client.init(nodes.collect(), 2).await.unwrap();
-    open_bank(&cluster).await;
+    create_accounts_and_product(&cluster).await;
     let created = create_objects(&cluster, 0).await;
     assert!(created.iter().all(|status| status == "created"), "{created:?}");
 

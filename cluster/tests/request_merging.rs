@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 
 /// Sends the requests to one node at the same time, from two callers in turn. Returns each request's statuses, and the
 /// timestamp of its first event.
-async fn submit_together(
+async fn submit_concurrently(
     test_cluster: &TestCluster,
     node: usize,
     requests: &[Vec<Transfer>],
@@ -57,7 +57,7 @@ async fn merged_requests_keep_their_results_and_callers() {
             expected.extend([vec![Status::Exists], statuses]);
         }
         let (statuses, timestamps): (Vec<_>, Vec<_>) =
-            submit_together(&test_cluster, node, &requests).await.into_iter().unzip();
+            submit_concurrently(&test_cluster, node, &requests).await.into_iter().unzip();
         assert_eq!(statuses, expected, "node {node}");
 
         let mut posting_order: Vec<usize> = (0..deposits.len()).collect();
@@ -93,7 +93,7 @@ async fn requests_that_span_shards_keep_their_results_and_are_idempotent() {
     for (node, deposit, overdraft) in
         [(0, Status::Created, Status::ExceedsCredits), (1, Status::Exists, Status::IdAlreadyFailed)]
     {
-        let responses = submit_together(&test_cluster, node, &requests).await;
+        let responses = submit_concurrently(&test_cluster, node, &requests).await;
         for (number, (statuses, _)) in responses.into_iter().enumerate() {
             let mut expected = vec![deposit; accounts.len()];
             expected[number] = overdraft;

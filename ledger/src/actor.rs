@@ -109,7 +109,10 @@ enum CallerLookup {
     InJournal,
 }
 
-fn caller_without_search(caller_records: &RecordedCallers, number: RecordNumber) -> Option<CallerLookup> {
+fn caller_if_known_without_search(
+    caller_records: &RecordedCallers,
+    number: RecordNumber,
+) -> Option<CallerLookup> {
     match caller_records.since {
         Some(since) if number < since => Some(CallerLookup::Unknown),
         Some(_) if number >= caller_records.told_at => Some(CallerLookup::Found(caller_records.name.clone())),
@@ -136,7 +139,7 @@ fn caller_before_record(
 
 /// Finds the caller of the tail record with this number, or of whatever immediately precedes it.
 fn find_tail_record_caller(book: &Book, callers: &RecordedCallers, number: RecordNumber) -> CallerLookup {
-    caller_without_search(callers, number)
+    caller_if_known_without_search(callers, number)
         .unwrap_or_else(|| caller_before_record(book, callers, number, Timestamp::MAX))
 }
 
@@ -146,7 +149,7 @@ fn find_sealed_record_caller(
     callers: &RecordedCallers,
     number: RecordNumber,
 ) -> LedgerResult<Option<String>> {
-    match caller_without_search(callers, number) {
+    match caller_if_known_without_search(callers, number) {
         Some(CallerLookup::Found(name)) => Ok(Some(name)),
         Some(_) => Ok(None),
         None => search_sealed_for_caller(journal, callers, number, Timestamp::MAX),
@@ -187,7 +190,7 @@ pub fn opened_by(history: &impl Past, ids: &[AccountId]) -> LedgerResult<Vec<Opt
             search_sealed_for_caller(journal, &callers, number, timestamp)
         }
         (Some((timestamp, CallerLookup::InJournal)), Some(journal)) => {
-            let number = journal.number_at_timestamp(timestamp).map_err(corruption_error)?;
+            let number = journal.record_number_at_timestamp(timestamp).map_err(corruption_error)?;
             if callers.since.is_none_or(|since| number < since) {
                 return Ok(None);
             }

@@ -7,10 +7,10 @@
 
 use crate::checkpoint::CheckpointWork;
 use crate::error::{LedgerError, LedgerResult};
-use crate::index_files::IndexFiles;
-use crate::log::{LoggedSubmission, send_reply};
+use crate::index_files::IdIndexFiles;
+use crate::log::{DurableCommand, send_reply};
 use crate::notification::ApplyNotification;
-use crate::recovery::{RebuiltShard, Recoverer};
+use crate::recovery::{RebuiltShard, RecoveryStorage};
 use crate::shard::{CheckpointHeader, Shard};
 use crate::stop::panic_message;
 use crossbeam_channel::{Receiver, SendTimeoutError, Sender, select};
@@ -25,11 +25,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// The number of pages copied for a running checkpoint between two commits: 2 MiB, well under a millisecond.
-const PAGES_PER_STEP: usize = 32;
+const CHECKPOINT_PAGES_PER_STEP: usize = 32;
 
 /// The number of retirement steps between two commits while a checkpoint is waiting for retirement to finish.
 /// Retirement evicts inactive records, such as closed loans, from memory.
-const URGENT_RETIREMENT_STEPS: usize = 32;
+const RETIRE_STEPS_IF_CHECKPOINT_DUE: usize = 32;
 
 /// The timeout for waiting for work while checkpoint pages remain to be copied.
 const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_micros(200);
@@ -39,7 +39,7 @@ const SEAL_WAIT_INTERVAL: Duration = Duration::from_millis(20);
 
 /// On close, a checkpoint is written if the bytes logged exceed the checkpoint threshold divided by this
 /// number. Replaying less than that is faster than writing the pages that it changed.
-const CLOSING_CHECKPOINT_DIVISOR: u64 = 8;
+const SHUTDOWN_CHECKPOINT_DIVISOR: u64 = 8;
 
 /// A read request that runs on the shard between two commits.
 pub(crate) type ReadRequest = Box<dyn FnOnce(&Shard) + Send>;
@@ -60,8 +60,8 @@ pub(crate) struct ApplyThread {
     pub(crate) checkpoint_bytes: u64,
     pub(crate) progress: ApplyProgress,
     /// Rebuilds the shard after a command has failed.
-    pub(crate) recoverer: Recoverer,
-    pub(crate) index_files: IndexFiles,
+    pub(crate) recoverer: RecoveryStorage,
+    pub(crate) index_files: IdIndexFiles,
 }
 
 /// The progress of the apply thread.
@@ -85,8 +85,8 @@ pub(crate) struct ApplyProgress {
     /// The number of chunks that the seal thread has not finished yet.
     sealing: usize,
     /// The entries waiting to be applied. `applying` is the current one.
-    waiting: VecDeque<LoggedSubmission>,
-    applying: Option<LoggedSubmission>,
+    waiting: VecDeque<DurableCommand>,
+    applying: Option<DurableCommand>,
 }
 
 impl ApplyProgress {
@@ -100,7 +100,7 @@ impl ApplyProgress {
 
 impl ApplyThread {
     /// Runs until the log thread has exited and all of its entries are applied.
-    pub(crate) fn run(mut self, durable: &Receiver<Vec<LoggedSubmission>>) {
+    pub(crate) fn run(mut self, durable: &Receiver<Vec<DurableCommand>>) {
         self.publish_next_expiry();
         while let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.run_apply_loop(durable))) {
             self.recover_from_panic(panic);
@@ -116,7 +116,7 @@ impl ApplyThread {
             return;
         }
         self.copy_remaining_checkpoint_pages();
-        if self.progress.bytes_since_checkpoint > self.checkpoint_bytes / CLOSING_CHECKPOINT_DIVISOR {
+        if self.progress.bytes_since_checkpoint > self.checkpoint_bytes / SHUTDOWN_CHECKPOINT_DIVISOR {
             self.begin_checkpoint();
             self.copy_remaining_checkpoint_pages();
         }
@@ -129,7 +129,7 @@ impl ApplyThread {
         }
     }
 
-    fn run_apply_loop(&mut self, durable: &Receiver<Vec<LoggedSubmission>>) {
+    fn run_apply_loop(&mut self, durable: &Receiver<Vec<DurableCommand>>) {
         self.apply_queued_commands();
         loop {
             // While a checkpoint runs, copy its pages between commits as fast as they can be written.
@@ -144,7 +144,7 @@ impl ApplyThread {
                     Ok(batch) => Some(batch),
                     Err(_) => return,
                 },
-                recv(self.reads) -> read => { self.serve(read.ok()); None }
+                recv(self.reads) -> read => { self.serve_read(read.ok()); None }
                 recv(self.notifications) -> notification => { self.handle_notification(notification.ok()); None }
                 default(idle) => None,
             };
@@ -161,11 +161,11 @@ impl ApplyThread {
             self.handle_notification(Some(notification));
         }
         while let Ok(read) = self.reads.try_recv() {
-            self.serve(Some(read));
+            self.serve_read(Some(read));
         }
     }
 
-    fn serve(&mut self, read: Option<ReadRequest>) {
+    fn serve_read(&mut self, read: Option<ReadRequest>) {
         // A command that could not read a retired record has left the book partly changed.
         let is_torn = self.progress.fatal_error.is_some() && self.shard.book().storage_failure().is_some();
         if let Some(read) = read.filter(|_| !is_torn) {
@@ -295,9 +295,9 @@ impl ApplyThread {
         }
         let is_urgent = self.progress.bytes_since_checkpoint >= self.checkpoint_bytes;
         let mut step = Ok(self.progress.fatal_error.is_none());
-        for _ in 0..if is_urgent { URGENT_RETIREMENT_STEPS } else { 1 } {
+        for _ in 0..if is_urgent { RETIRE_STEPS_IF_CHECKPOINT_DUE } else { 1 } {
             if matches!(step, Ok(true)) {
-                step = self.shard.retire_step();
+                step = self.shard.run_retirement_step();
             }
         }
         self.progress.is_retiring = matches!(step, Ok(true));
@@ -327,7 +327,7 @@ impl ApplyThread {
     }
 
     fn copy_next_checkpoint_pages(&mut self) {
-        let next = self.shard.take_frozen(PAGES_PER_STEP);
+        let next = self.shard.take_frozen(CHECKPOINT_PAGES_PER_STEP);
         self.progress.pages_are_pending = next.is_some();
         let _stopped = self.to_checkpoint.send(next.map_or(CheckpointWork::End, CheckpointWork::Pages));
     }

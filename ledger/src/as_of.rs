@@ -61,13 +61,13 @@ fn next_timestamp(close: Timestamp) -> Timestamp {
 }
 
 /// The result of one attempt to read the book.
-enum ReadAttempt<T> {
+enum AsOfReadAttempt<T> {
     Done(T),
     /// More chunks were sealed in the meantime, up to this one.
     Sealed(u32),
 }
 
-fn segment_of(number: RecordNumber) -> u32 {
+fn segment_of_record(number: RecordNumber) -> u32 {
     u32::try_from(number.get() / fen_book::CHUNK_RECORDS as u64).unwrap_or(u32::MAX)
 }
 
@@ -88,7 +88,7 @@ pub fn read_as_of<T: Send + 'static>(
         (
             close,
             bound_at_timestamp(book, next_timestamp(close)),
-            segment_of(book.tail_start()),
+            segment_of_record(book.tail_start()),
             book.accounts().len(),
         )
     })?;
@@ -96,7 +96,7 @@ pub fn read_as_of<T: Send + 'static>(
     let number = match (bound, history.journal()) {
         (PeriodBound::Number(number), _) => number,
         (PeriodBound::Timestamp(timestamp), Some(journal)) => {
-            journal.number_at_timestamp(timestamp).map_err(corrupt)?.min(tail_start)
+            journal.record_number_at_timestamp(timestamp).map_err(corrupt)?.min(tail_start)
         }
         (PeriodBound::Timestamp(_), None) => RecordNumber::ZERO,
     };
@@ -108,19 +108,19 @@ pub fn read_as_of<T: Send + 'static>(
         }
         let (snapshot, reader) = (past_balances.clone(), Arc::clone(&reader));
         let result = history.look(move |book| {
-            let now = segment_of(book.tail_start());
+            let now = segment_of_record(book.tail_start());
             if now > sealed {
-                return ReadAttempt::Sealed(now);
+                return AsOfReadAttempt::Sealed(now);
             }
             let mut past_balances = snapshot;
             book.visit_balances_before(number, |slot, balances| {
                 past_balances.insert_if_absent(slot, balances);
             });
-            ReadAttempt::Done(reader(&AsOf { book, past_balances: &past_balances, close }))
+            AsOfReadAttempt::Done(reader(&AsOf { book, past_balances: &past_balances, close }))
         })?;
         match result {
-            ReadAttempt::Done(result) => return Ok(result),
-            ReadAttempt::Sealed(now) => {
+            AsOfReadAttempt::Done(result) => return Ok(result),
+            AsOfReadAttempt::Sealed(now) => {
                 let sealed_end = RecordNumber::new(u64::from(sealed) * fen_book::CHUNK_RECORDS as u64);
                 (from, sealed) = (number.max(sealed_end), now);
             }

@@ -76,7 +76,7 @@ struct BalanceRecount {
 
 const ERRORS_MAX: usize = 1_000;
 
-fn chunk_of(number: RecordNumber) -> u32 {
+fn chunk_of_record(number: RecordNumber) -> u32 {
     u32::try_from(number.get() / CHUNK_RECORDS as u64).unwrap_or(u32::MAX)
 }
 
@@ -142,9 +142,9 @@ impl BalanceRecount {
     }
 
     /// Marks the chunks of an unreadable range of records as lost.
-    fn mark_chunks_lost(&mut self, from: RecordNumber, to: RecordNumber) {
+    fn mark_chunks_unreadable(&mut self, from: RecordNumber, to: RecordNumber) {
         if from < to {
-            self.lost.extend(chunk_of(from)..=chunk_of(RecordNumber::new(to.get() - 1)));
+            self.lost.extend(chunk_of_record(from)..=chunk_of_record(RecordNumber::new(to.get() - 1)));
         }
     }
 
@@ -155,11 +155,12 @@ impl BalanceRecount {
         if next == number && !starts_chunk {
             return;
         }
-        let is_new =
-            starts_chunk || next.is_zero() || chunk_of(RecordNumber::new(next.get() - 1)) < chunk_of(number);
-        self.mark_chunks_lost(next, number);
+        let is_new = starts_chunk
+            || next.is_zero()
+            || chunk_of_record(RecordNumber::new(next.get() - 1)) < chunk_of_record(number);
+        self.mark_chunks_unreadable(next, number);
         if is_new && !self.lost.is_empty() {
-            let openings = journal.segment(chunk_of(number));
+            let openings = journal.segment(chunk_of_record(number));
             let loaded = openings.and_then(|segment| {
                 segment.for_each_opening_balance(&mut |slot, opening| {
                     self.resume_from_opening_balances(slot, opening);
@@ -177,7 +178,7 @@ impl BalanceRecount {
     }
 
     /// Returns whether every record that changed an account since its last known balance was readable.
-    fn is_verifiable(&self, slot: AccountSlot, account: &Account) -> bool {
+    fn has_readable_history(&self, slot: AccountSlot, account: &Account) -> bool {
         let newest = account.reserved.checked_sub(1);
         !self.uncertain.contains(&slot) && newest.is_none_or(|newest| !self.lost.contains(&newest))
     }
@@ -218,7 +219,7 @@ impl BalanceRecount {
     }
 
     /// Processes the next part of a non-money record.
-    fn process_non_money_part(&mut self, record: &Transfer) {
+    fn process_non_money_record_part(&mut self, record: &Transfer) {
         let NonMoneyReadStep::Whole(non_money) = self.non_money_records.take(record) else { return };
         match non_money.applied() {
             Ok(Applied::Limit(change)) => {
@@ -238,7 +239,7 @@ impl BalanceRecount {
     /// Processes the next record.
     fn process_record(&mut self, record: &Transfer, slot_of: impl Fn(AccountId) -> Option<AccountSlot>) {
         if record.flags.contains(TransferFlags::NON_MONEY) {
-            self.process_non_money_part(record);
+            self.process_non_money_record_part(record);
             return;
         }
         if record.flags.contains(TransferFlags::BURNED) {
@@ -325,7 +326,7 @@ impl BalanceRecount {
                 credits_pending: recomputed.credits_pending.saturating_add(credits),
                 ..recomputed
             };
-            if !self.is_verifiable(slot, account) {
+            if !self.has_readable_history(slot, account) {
                 unverified += 1;
             } else if recomputed != account.balances() {
                 let message = format!(
@@ -345,13 +346,13 @@ impl BalanceRecount {
                 );
                 self.record_error(message);
             }
-            self.check_limits(book, slot, account);
+            self.check_balance_limits(book, slot, account);
             self.add_to_ledger_totals(account);
         }
         self.audit.accounts = u64::try_from(book.accounts().len()).unwrap_or(u64::MAX);
-        self.audit.open_pendings = u64::try_from(book.pendings().owned_len()).unwrap_or(u64::MAX);
+        self.audit.open_pendings = u64::try_from(book.pendings().owned_pending_count()).unwrap_or(u64::MAX);
         if self.lost.is_empty() {
-            self.check_pendings(book);
+            self.check_pending_transfers(book);
         } else {
             self.record_error(format!(
                 "limits, open reservations and the balances of {unverified} accounts depend on \
@@ -362,7 +363,7 @@ impl BalanceRecount {
         std::mem::take(&mut self.audit)
     }
 
-    fn check_limits(&mut self, book: &Book, slot: AccountSlot, account: &Account) {
+    fn check_balance_limits(&mut self, book: &Book, slot: AccountSlot, account: &Account) {
         let limit = book.accounts().limit(slot);
         let within = |used: [Amount; 2], bound: Amount| {
             let used = used[0].get().saturating_add(used[1].get());
@@ -386,7 +387,7 @@ impl BalanceRecount {
         self.audit.ledgers.entry(account.ledger.get()).or_default().add_account(account);
     }
 
-    fn check_pendings(&mut self, book: &Book) {
+    fn check_pending_transfers(&mut self, book: &Book) {
         let open = std::mem::take(&mut self.open);
         let recorded = book.pendings().len() - book.pendings().unrecorded().count();
         if open.len() != recorded {

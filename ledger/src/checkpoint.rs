@@ -7,7 +7,7 @@ use crate::shard::{CheckpointHeader, OTHER_TABLES};
 use crossbeam_channel::{Receiver, Sender};
 use fen_book::Behaviour;
 use fen_book::snapshot::{Table, TablePage};
-use fen_store::background::{lower_priority, write_with_pauses};
+use fen_store::background::{lower_priority, write_throttled};
 use fen_store::checkpoint::{CheckpointDraft, CheckpointError, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
@@ -103,7 +103,7 @@ pub fn write_keeping_unchanged_pages(
     }
     let mut put = |id: PageId, bytes: &[u8]| {
         stale_pages.remove(&id);
-        write_with_pauses(|| disk_space.retry_while_full(is_full, || draft.put_page(id, bytes)))
+        write_throttled(|| disk_space.retry_while_full(is_full, || draft.put_page(id, bytes)))
     };
     for (id, bytes) in checkpoint.beside {
         let Some(done) = put(*id, bytes) else { return Ok(false) };

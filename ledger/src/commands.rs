@@ -11,13 +11,13 @@ use fen_book::{
     OpeningStatus, Outcome, Receipt, Reply, SetLimitStatus, Timestamp, Transfer,
 };
 
-const REPLY_TYPE_INVARIANT: &str = "the reply type matches the command";
+const REPLY_MISMATCH_MESSAGE: &str = "the reply type matches the command";
 
 /// A command for the log, or an immediate reply for a product that the log cannot encode.
 type PreparedCommand = Result<Body, Reply>;
 
 #[expect(clippy::unnecessary_wraps, reason = "all rows of the table below have the same signature")]
-fn prepare_unchanged(body: Body, _now: impl Fn() -> Timestamp) -> PreparedCommand {
+fn prepare_command_as_is(body: Body, _now: impl Fn() -> Timestamp) -> PreparedCommand {
     Ok(body)
 }
 
@@ -51,7 +51,7 @@ macro_rules! commands {
                     Ok(body) => self.execute(body).await?,
                     Err(reply) => reply,
                 };
-                let Reply::$kind(payload) = reply else { unreachable!("{REPLY_TYPE_INVARIANT}") };
+                let Reply::$kind(payload) = reply else { unreachable!("{REPLY_MISMATCH_MESSAGE}") };
                 Ok(payload)
             }
         )* }
@@ -68,7 +68,7 @@ macro_rules! commands {
                     Ok(body) => self.submit(body)?.wait()?,
                     Err(reply) => reply,
                 };
-                let Reply::$kind(payload) = reply else { unreachable!("{REPLY_TYPE_INVARIANT}") };
+                let Reply::$kind(payload) = reply else { unreachable!("{REPLY_MISMATCH_MESSAGE}") };
                 Ok(payload)
             }
         )* }
@@ -82,7 +82,7 @@ commands! {
     /// A rejected event is reported as an outcome. A [`LedgerError`](crate::LedgerError) means that the command as a
     /// whole produced no outcomes.
     create_accounts(events: &[Account], now) -> Accounts(Vec<Outcome<CreateAccountStatus>>) {
-        prepare_unchanged(Body::Accounts(events.to_vec()), now)
+        prepare_command_as_is(Body::Accounts(events.to_vec()), now)
     }
 
     /// Posts transfers. Returns one outcome per event, in order.
@@ -90,7 +90,7 @@ commands! {
     /// # Errors
     /// See [`Ledger::create_accounts`].
     create_transfers(events: &[Transfer], now) -> Transfers(Vec<Outcome<CreateTransferStatus>>) {
-        prepare_unchanged(Body::Transfers(events.to_vec()), now)
+        prepare_command_as_is(Body::Transfers(events.to_vec()), now)
     }
 
     /// Like [`Ledger::create_transfers`], but also returns the balances of both accounts immediately after
@@ -99,7 +99,7 @@ commands! {
     /// # Errors
     /// See [`Ledger::create_accounts`].
     create_transfers_with_balances(events: &[Transfer], now) -> Receipts(Vec<Receipt>) {
-        prepare_unchanged(Body::TransfersWithBalances(events.to_vec()), now)
+        prepare_command_as_is(Body::TransfersWithBalances(events.to_vec()), now)
     }
 
     /// Opens accounts with limits and opening balances.
@@ -107,7 +107,7 @@ commands! {
     /// # Errors
     /// See [`Ledger::create_accounts`].
     open_accounts(events: &[AccountOpening], now) -> Openings(Vec<Outcome<OpeningStatus>>) {
-        prepare_unchanged(Body::Openings(events.to_vec()), now)
+        prepare_command_as_is(Body::Openings(events.to_vec()), now)
     }
 
     /// Changes the limits of accounts.
@@ -115,7 +115,7 @@ commands! {
     /// # Errors
     /// See [`Ledger::create_accounts`].
     set_limits(events: &[LimitChange], now) -> Limits(Vec<Outcome<SetLimitStatus>>) {
-        prepare_unchanged(Body::Limits(events.to_vec()), now)
+        prepare_command_as_is(Body::Limits(events.to_vec()), now)
     }
 
     /// Posts or voids entire chains of pending transfers.
@@ -123,7 +123,7 @@ commands! {
     /// # Errors
     /// See [`Ledger::create_accounts`].
     end_chains(events: &[ChainEnd], now) -> ChainEnds(Vec<ChainOutcome>) {
-        prepare_unchanged(Body::ChainEnds(events.to_vec()), now)
+        prepare_command_as_is(Body::ChainEnds(events.to_vec()), now)
     }
 
     /// Activates a loan product, applies loan operations, or runs one chunk of day-end. See
@@ -147,5 +147,5 @@ commands! {
     ///
     /// # Errors
     /// See [`Ledger::create_accounts`].
-    batch(command: &BatchOrder, now) -> Batch(BatchReply) { prepare_unchanged(Body::Batch(command.encode()), now) }
+    batch(command: &BatchOrder, now) -> Batch(BatchReply) { prepare_command_as_is(Body::Batch(command.encode()), now) }
 }

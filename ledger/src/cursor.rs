@@ -49,8 +49,8 @@ pub struct Cursor {
 }
 
 const FORMAT_VERSION: u8 = 1;
-const BODY_BYTES: usize = 34;
-const CURSOR_BYTES: usize = BODY_BYTES + 4;
+const CURSOR_BODY_BYTES: usize = 34;
+const CURSOR_BYTES: usize = CURSOR_BODY_BYTES + 4;
 
 fn cursor_error(reason: &dyn fmt::Display) -> LedgerError {
     LedgerError::Cursor(Arc::from(reason.to_string()))
@@ -102,8 +102,8 @@ impl Cursor {
         }
     }
 
-    fn encode_body(&self) -> [u8; BODY_BYTES] {
-        let mut bytes = [0; BODY_BYTES];
+    fn encode_body(&self) -> [u8; CURSOR_BODY_BYTES] {
+        let mut bytes = [0; CURSOR_BODY_BYTES];
         bytes[0] = FORMAT_VERSION;
         bytes[1] = u8::from(self.direction.is_reversed());
         bytes[2..18].copy_from_slice(&self.account_id.get().to_be_bytes());
@@ -129,7 +129,7 @@ impl FromStr for Cursor {
         if bytes.len() != CURSOR_BYTES {
             return Err(malformed());
         }
-        let (body, checksum) = bytes.split_at(BODY_BYTES);
+        let (body, checksum) = bytes.split_at(CURSOR_BODY_BYTES);
         if crc32c::crc32c(body).to_be_bytes() != *checksum {
             return Err(cursor_error(&"its checksum does not match: pass the value of `next` unchanged"));
         }

@@ -31,7 +31,7 @@ pub(crate) fn compute_book_digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] 
         hasher.update(hash);
     }
     for chunk in book.tail().full_chunks() {
-        hasher.update(hash_of_chunk(chunk));
+        hasher.update(segment_hash_of_chunk(chunk));
     }
     for record in &book.tail().open_chunk().records {
         hasher.update(record.as_bytes());
@@ -39,9 +39,9 @@ pub(crate) fn compute_book_digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] 
     book.loans().feed(&mut |bytes| hasher.update(bytes));
     book.deposits().feed(&mut |bytes| hasher.update(bytes));
     book.purposes().feed(&mut |bytes| hasher.update(bytes));
-    book.decisions().feed_for_behaviour_version(book.behaviour(), &mut |bytes| hasher.update(bytes));
+    book.decisions().write_digest_input(book.behaviour(), &mut |bytes| hasher.update(bytes));
     book.collections().register().feed(&mut |bytes| hasher.update(bytes));
-    book.receivables().feed_digest_with_behaviour(book.behaviour(), &mut |bytes| hasher.update(bytes));
+    book.receivables().write_digest_input(book.behaviour(), &mut |bytes| hasher.update(bytes));
     book.microfinance().feed(&mut |bytes| hasher.update(bytes));
     book.batches().feed(&mut |bytes| hasher.update(bytes));
     hasher.finalize().into()
@@ -62,6 +62,6 @@ fn segment_hashes_before_tail(shard: &Shard) -> Vec<[u8; 32]> {
 }
 
 /// Returns the hash that a chunk's segment has or will have.
-fn hash_of_chunk(chunk: &Chunk) -> [u8; 32] {
+fn segment_hash_of_chunk(chunk: &Chunk) -> [u8; 32] {
     *SegmentHash::compute(&segment::encode(chunk, &touched_ids(chunk))).bytes()
 }

@@ -11,15 +11,15 @@ use crate::body::Body;
 use crate::checkpoint::CheckpointThread;
 use crate::clock::Clock;
 use crate::error::{LedgerError, LedgerResult};
-use crate::index_files::IndexFiles;
-use crate::log::{LogThread, Submission};
-use crate::lookup::Indexer;
+use crate::index_files::IdIndexFiles;
+use crate::log::{LogThread, SubmittedCommand};
+use crate::lookup::IndexerThread;
 use crate::maintenance::MaintenanceWorker;
 use crate::notification::ApplyNotification;
 use crate::recovery::{MalformedEntry, RecoveredLedger, Recovery, checkpoint_header, recover};
-use crate::seal::Sealer;
+use crate::seal::SealThread;
 use crate::shard::Shard;
-use crate::skipped::{SkippedCommand, SkippedList};
+use crate::skipped::{SkippedCommand, SkippedCommandList};
 use crate::stop::{StopReason, catch_panic, spawn};
 use crossbeam_channel::{Sender, TrySendError, bounded, unbounded};
 use fen_book::{Reply, Timestamp};
@@ -58,7 +58,7 @@ impl Default for Options {
 
 /// The running ledger.
 pub(crate) struct DurableBackend {
-    submissions: Option<Sender<Submission>>,
+    submissions: Option<Sender<SubmittedCommand>>,
     reads: Sender<ReadRequest>,
     threads: Vec<JoinHandle<()>>,
     next_expiry: Arc<AtomicU64>,
@@ -74,7 +74,7 @@ pub(crate) struct DurableBackend {
     /// The log entries that could not be decoded at opening.
     unreadable: Vec<MalformedEntry>,
     /// The commands that were skipped because they failed an assertion.
-    skipped: SkippedList,
+    skipped: SkippedCommandList,
     stop: StopReason,
     /// The number of commands submitted.
     commands: AtomicU64,
@@ -90,7 +90,7 @@ impl DurableBackend {
         let RecoveredLedger { shard, store, wal, recovery, replayed_bytes, malformed: unreadable, recoverer } =
             recover(disk)?;
         let (identity, skipped) = (recoverer.identity, recoverer.skipped.clone());
-        let (submissions, submitted) = bounded::<Submission>(options.queue_commands_max);
+        let (submissions, submitted) = bounded::<SubmittedCommand>(options.queue_commands_max);
         let (reads, read_queue) = unbounded::<ReadRequest>();
         let (notifications, notification_queue) = unbounded::<ApplyNotification>();
         let (durable, durable_queue) = bounded(2);
@@ -127,7 +127,7 @@ impl DurableBackend {
             checkpoint_chunk: Arc::clone(&checkpointed_chunk),
         };
         let (indexable, indexable_queue) = bounded(1);
-        let sealer = Sealer {
+        let sealer = SealThread {
             journal: Arc::clone(&journal),
             notifications: notifications.clone(),
             sealed,
@@ -156,7 +156,7 @@ impl DurableBackend {
             checkpoint_bytes: options.checkpoint_bytes,
             progress: ApplyProgress::after_replay(replayed_bytes, log.wal.current_segment()),
             recoverer,
-            index_files: IndexFiles(Arc::clone(disk)),
+            index_files: IdIndexFiles(Arc::clone(disk)),
         };
         let mut threads = vec![
             spawn("fen-log", &stop, move || log.run(&submitted))?,
@@ -167,7 +167,7 @@ impl DurableBackend {
         ];
         let lookup = lookup.map(Arc::new);
         if let Some(lookup) = &lookup {
-            let feeder = Indexer {
+            let feeder = IndexerThread {
                 journal: Arc::clone(&journal),
                 lookup: Arc::clone(lookup),
                 reads: reads.clone(),
@@ -246,7 +246,7 @@ impl DurableBackend {
         let (reply, receiver) = oneshot::channel();
         let submissions =
             self.submissions.as_ref().expect("the submission queue is open until the ledger is dropped");
-        match submissions.try_send(Submission { body, actor, reply }) {
+        match submissions.try_send(SubmittedCommand { body, actor, reply }) {
             Ok(()) => {
                 self.commands.fetch_add(1, Ordering::Relaxed);
                 Ok(Ok(receiver))
@@ -265,7 +265,7 @@ impl DurableBackend {
         let (reply, receiver) = oneshot::channel();
         let submissions =
             self.submissions.as_ref().expect("the submission queue is open until the ledger is dropped");
-        submissions.send(Submission { body, actor, reply }).map_err(|_| self.stop.wait_for_error())?;
+        submissions.send(SubmittedCommand { body, actor, reply }).map_err(|_| self.stop.wait_for_error())?;
         self.commands.fetch_add(1, Ordering::Relaxed);
         Ok(receiver)
     }

@@ -11,7 +11,7 @@
 
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::Past;
-use crate::proof::TailRecords;
+use crate::proof::UnsealedRecords;
 use crate::statement::{Period, period_timestamp_range};
 use fen_book::loan::bank_days::BankDays;
 use fen_book::{
@@ -98,7 +98,7 @@ pub struct ExportLine {
 pub fn export<P: Past>(history: &P, request: ExportRequest) -> LedgerResult<Export<'_>> {
     let period = request.period;
     let (start, tail) =
-        history.look(move |book| (ExportStart::for_period(book, &period), TailRecords::of(book)))?;
+        history.look(move |book| (ExportStart::for_period(book, &period), UnsealedRecords::of(book)))?;
     let numbers = start.first_record(history.journal())..start.tail_start;
     Ok(Export::new(history.journal(), start, numbers, tail.into_records(), request))
 }
@@ -224,7 +224,7 @@ impl ExportStart {
     /// Returns the number of the range's first record. If that record is in a corrupt part of the journal, returns the
     /// start of that part.
     fn first_record(&self, journal: Option<&Journal>) -> RecordNumber {
-        journal.map_or(RecordNumber::ZERO, |journal| journal.numbers_at_timestamp(self.first).start)
+        journal.map_or(RecordNumber::ZERO, |journal| journal.record_range_at_timestamp(self.first).start)
     }
 }
 

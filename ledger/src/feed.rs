@@ -155,7 +155,7 @@ impl FeedRequest {
             })
     }
 
-    fn matches_non_money(&self, non_money: &NonMoneyRecord) -> bool {
+    fn matches_non_money_record(&self, non_money: &NonMoneyRecord) -> bool {
         self.ledger.is_none_or(|ledger| ledger == non_money.ledger.get())
             && self.code.is_none_or(|code| code == non_money.code.get())
             && self.product.is_none_or(|product| product == non_money.product_id)
@@ -179,7 +179,7 @@ fn record_to_change(record: Transfer) -> Change {
 }
 
 /// The part of a page that comes from the book.
-struct TailPage {
+struct UnsealedFeedPart {
     /// The accounts from the position onwards, as many as the page can need.
     accounts: Vec<Account>,
     tail_start: u64,
@@ -202,7 +202,7 @@ fn record_number_before(position: &FeedPosition) -> Option<RecordNumber> {
     position.records.checked_sub(1).map(RecordNumber::new)
 }
 
-fn read_tail_page(book: &Book, from: &FeedPosition) -> TailPage {
+fn read_tail_page(book: &Book, from: &FeedPosition) -> UnsealedFeedPart {
     let accounts_max = usize::try_from(CHANGES_MAX).unwrap_or(usize::MAX);
     let total = to_u64(book.accounts().len());
     let slots = (from.accounts.min(total)..total).take(accounts_max);
@@ -231,7 +231,7 @@ fn read_tail_page(book: &Book, from: &FeedPosition) -> TailPage {
         let capacity = accounts_max.saturating_sub(tail.len());
         tail.extend(chunk.records.iter().skip(skip).take(capacity).copied());
     }
-    TailPage {
+    UnsealedFeedPart {
         accounts: slots.map(opened).collect(),
         tail_start,
         last_booked: record_number_before(from)
@@ -248,7 +248,7 @@ fn read_tail_page(book: &Book, from: &FeedPosition) -> TailPage {
 }
 
 /// A page under construction.
-struct PageBuilder {
+struct FeedPageBuilder {
     request: FeedRequest,
     accounts: std::vec::IntoIter<Account>,
     last_opened: Timestamp,
@@ -261,7 +261,7 @@ struct PageBuilder {
     non_money_from: FeedPosition,
 }
 
-impl PageBuilder {
+impl FeedPageBuilder {
     fn is_full(&self) -> bool {
         let limit = if self.request.limit == 0 { CHANGES_MAX } else { self.request.limit.min(CHANGES_MAX) };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
@@ -295,9 +295,9 @@ impl PageBuilder {
     /// Adds a record. Returns `false` if the page fills up first.
     fn push_record(&mut self, number: u64, record: Transfer) -> bool {
         if record.flags.contains(TransferFlags::NON_MONEY) {
-            return self.push_non_money(number, &record);
+            return self.push_non_money_record_part(number, &record);
         }
-        self.abandon_non_money();
+        self.report_partial_record_as_gap();
         if !self.push_accounts_opened_before(record.timestamp) || self.is_full() {
             return false;
         }
@@ -312,9 +312,9 @@ impl PageBuilder {
 
     /// Consumes one part of a non-money record, and adds the whole record to the page after its last part. Returns
     /// `false` if the page fills up before the record starts.
-    fn push_non_money(&mut self, number: u64, record: &Transfer) -> bool {
+    fn push_non_money_record_part(&mut self, number: u64, record: &Transfer) -> bool {
         if !record.code.is_zero() {
-            self.abandon_non_money();
+            self.report_partial_record_as_gap();
             // The record has the preceding transfer's timestamp. The command's own timestamp determines which
             // accounts were open.
             let after_command = Timestamp::new(record.user_data_64.saturating_add(1));
@@ -327,25 +327,25 @@ impl PageBuilder {
         (next.records, next.timestamp) = (number + 1, record.timestamp);
         self.scanned += 1;
         match self.non_money_records.take(record) {
-            NonMoneyReadStep::Whole(non_money) if self.request.matches_non_money(&non_money) => {
+            NonMoneyReadStep::Whole(non_money) if self.request.matches_non_money_record(&non_money) => {
                 self.output.changes.push((self.output.next, Change::Applied(non_money)));
             }
             NonMoneyReadStep::Part | NonMoneyReadStep::Whole(_) => {}
-            NonMoneyReadStep::Stray => self.record_orphan_gap(number..number + 1),
+            NonMoneyReadStep::Stray => self.report_orphan_parts_as_gap(number..number + 1),
         }
         true
     }
 
     /// Reports a partially read non-money record as a gap, because the rest of it is missing.
-    fn abandon_non_money(&mut self) {
+    fn report_partial_record_as_gap(&mut self) {
         if self.non_money_records.is_within() {
             self.non_money_records.discard_partial();
-            self.record_orphan_gap(self.non_money_from.records..self.output.next.records);
+            self.report_orphan_parts_as_gap(self.non_money_from.records..self.output.next.records);
         }
     }
 
     /// Records a gap for parts of a non-money record whose other parts are missing.
-    fn record_orphan_gap(&mut self, missing: Range<u64>) {
+    fn report_orphan_parts_as_gap(&mut self, missing: Range<u64>) {
         let records = RecordNumber::new(missing.start)..RecordNumber::new(missing.end);
         match self.output.gaps.last_mut() {
             Some(gap) if gap.records.end == records.start => gap.records.end = records.end,
@@ -384,7 +384,7 @@ impl PageBuilder {
 
     fn report_missing_records(&mut self, missing: Range<u64>, reason: Option<Arc<str>>) {
         if let Some(reason) = reason.filter(|_| !missing.is_empty()) {
-            self.abandon_non_money();
+            self.report_partial_record_as_gap();
             let records = RecordNumber::new(missing.start)..RecordNumber::new(missing.end);
             self.output.gaps.push(Gap { records, reason });
         }
@@ -392,7 +392,11 @@ impl PageBuilder {
 }
 
 /// Builds the page from the book's part and the journal.
-fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest) -> LedgerResult<FeedPage> {
+fn finish(
+    journal: Option<&Journal>,
+    tail_page: UnsealedFeedPart,
+    request: &FeedRequest,
+) -> LedgerResult<FeedPage> {
     let [accounts, records] = tail_page.totals;
     let from = request.from;
     let foreign_position =
@@ -413,7 +417,7 @@ fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest)
         }
     }
     let has_all_accounts = from.accounts + to_u64(tail_page.accounts.len()) == accounts;
-    let mut page = PageBuilder {
+    let mut page = FeedPageBuilder {
         request: *request,
         accounts: tail_page.accounts.into_iter(),
         last_opened: tail_page.last_opened.unwrap_or_default(),

@@ -12,17 +12,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes};
 
-const INDEX_DIRECTORY: &str = "ids";
+const ID_INDEX_DIRECTORY: &str = "ids";
 /// The file signature. Its last digit is the format version.
 const MAGIC: [u8; 8] = *b"FENIDS01";
 /// The number of entries that are read or written at a time. They stay in the CPU cache for the checksum.
-const CHUNK_ENTRIES: usize = 1 << 15;
+const ENTRIES_PER_IO: usize = 1 << 15;
 const ENTRY_BYTES: u64 = 8;
 
 /// The start of a file. The buckets and the repeated entries follow.
 #[derive(FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
-struct IndexFileHeader {
+struct IdIndexFileHeader {
     magic: [u8; 8],
     buckets: u64,
     repeated: u64,
@@ -30,16 +30,16 @@ struct IndexFileHeader {
     checksum: u64,
 }
 
-const HEADER_BYTES: u64 = size_of::<IndexFileHeader>() as u64;
+const HEADER_BYTES: u64 = size_of::<IdIndexFileHeader>() as u64;
 
 /// The index files of a data directory. See the module documentation.
-pub(crate) struct IndexFiles(pub(crate) Arc<dyn Disk>);
+pub(crate) struct IdIndexFiles(pub(crate) Arc<dyn Disk>);
 
 fn path_of(kind: IdIndexKind) -> PathBuf {
-    Path::new(INDEX_DIRECTORY).join(kind.name())
+    Path::new(ID_INDEX_DIRECTORY).join(kind.name())
 }
 
-impl IndexFiles {
+impl IdIndexFiles {
     /// Writes the book's large indexes that have no file, or all of them if `replace` is set.
     pub(crate) fn store(&self, book: &Book, replace: bool) {
         for kind in IdIndexKind::ALL.into_iter().filter(|kind| book.has_large_index(*kind)) {
@@ -54,24 +54,24 @@ impl IndexFiles {
     }
 
     fn write(&self, path: &Path, index: &StoredIndex<'_>) -> io::Result<()> {
-        self.0.create_dir(Path::new(INDEX_DIRECTORY))?;
+        self.0.create_dir(Path::new(ID_INDEX_DIRECTORY))?;
         let _may_not_exist = self.0.remove(path);
         let file = self.0.create(path)?;
         let (mut offset, mut checksum) = (HEADER_BYTES, 0);
-        for chunk in index.buckets.chunks(CHUNK_ENTRIES).chain(index.repeated.chunks(CHUNK_ENTRIES)) {
+        for chunk in index.buckets.chunks(ENTRIES_PER_IO).chain(index.repeated.chunks(ENTRIES_PER_IO)) {
             checksum = crc32c::crc32c_append(checksum, chunk.as_bytes());
             file.write_at(chunk.as_bytes(), offset)?;
             offset += size_of_val(chunk) as u64;
         }
         let (buckets, repeated) = (index.buckets.len() as u64, index.repeated.len() as u64);
         file.write_at(
-            IndexFileHeader { magic: MAGIC, buckets, repeated, checksum: checksum.into() }.as_bytes(),
+            IdIndexFileHeader { magic: MAGIC, buckets, repeated, checksum: checksum.into() }.as_bytes(),
             0,
         )
     }
 
     fn read(&self, path: &Path) -> io::Result<StoredIndex<'static>> {
-        let (file, mut header) = (self.0.open(path)?, IndexFileHeader::new_zeroed());
+        let (file, mut header) = (self.0.open(path)?, IdIndexFileHeader::new_zeroed());
         file.read_at(header.as_mut_bytes(), 0)?;
         let entries = file.size()?.saturating_sub(HEADER_BYTES) / ENTRY_BYTES;
         if header.magic != MAGIC || header.buckets.checked_add(header.repeated) != Some(entries) {
@@ -81,7 +81,7 @@ impl IndexFiles {
             |count: u64| usize::try_from(count).map(|count| vec![0_u64; count]).map_err(io::Error::other);
         let (mut buckets, mut repeated) = (zeros(header.buckets)?, zeros(header.repeated)?);
         let (mut offset, mut checksum) = (HEADER_BYTES, 0);
-        for chunk in buckets.chunks_mut(CHUNK_ENTRIES).chain(repeated.chunks_mut(CHUNK_ENTRIES)) {
+        for chunk in buckets.chunks_mut(ENTRIES_PER_IO).chain(repeated.chunks_mut(ENTRIES_PER_IO)) {
             file.read_at(chunk.as_mut_bytes(), offset)?;
             checksum = crc32c::crc32c_append(checksum, chunk.as_bytes());
             offset += size_of_val(chunk) as u64;
@@ -93,7 +93,7 @@ impl IndexFiles {
     }
 }
 
-impl StoredIndexSource for IndexFiles {
+impl StoredIndexSource for IdIndexFiles {
     /// Loads a stored index. Removes an unreadable file, so that it is written again when the ledger is closed.
     fn load(&self, kind: IdIndexKind) -> Option<StoredIndex<'static>> {
         let path = path_of(kind);

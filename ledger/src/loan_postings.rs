@@ -11,7 +11,7 @@ use fen_book::loan::order::LoanId;
 use fen_book::{AccountId, QueryFilter, Timestamp, Transfer};
 
 /// Event names, indexed by operation number.
-const EVENT_NAMES: [&str; 16] = [
+const LOAN_EVENT_NAMES: [&str; 16] = [
     "line opened",
     "disbursed",
     "repaid",
@@ -38,7 +38,7 @@ pub fn loan_posting(transfer: &Transfer) -> Option<&'static str> {
         return Some("day-end");
     }
     let operation = code.checked_sub(EVENT_CODE).filter(|operation| *operation > 0 && code < DAY_END_CODE)?;
-    Some(EVENT_NAMES.get(usize::from(operation) - 1).copied().unwrap_or("loan event"))
+    Some(LOAN_EVENT_NAMES.get(usize::from(operation) - 1).copied().unwrap_or("loan event"))
 }
 
 /// Returns the number of a bank account that an import opened through its mapping, or `None` for any other

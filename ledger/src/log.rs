@@ -4,7 +4,7 @@
 use crate::body::Body;
 use crate::clock::Clock;
 use crate::error::{LedgerError, LedgerResult, error_message};
-use crate::skipped::SkippedList;
+use crate::skipped::SkippedCommandList;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::{Behaviour, Reply, Timestamp};
@@ -22,10 +22,10 @@ const COMMIT_BYTES_MAX: usize = 6 << 20;
 
 /// The idle time after which a trailing write marks the last write as complete. The delay keeps this from
 /// happening between a busy client's commands, where it would add latency.
-const TRAILING_WRITE_DELAY: Duration = Duration::from_millis(20);
+const COMPLETION_MARKER_DELAY: Duration = Duration::from_millis(20);
 
 /// A command submitted to the log.
-pub(crate) struct Submission {
+pub(crate) struct SubmittedCommand {
     pub(crate) body: Body,
     /// The caller. `None` is the process that embeds the ledger.
     pub(crate) actor: Option<Arc<str>>,
@@ -33,8 +33,8 @@ pub(crate) struct Submission {
 }
 
 /// A command that is durable.
-pub(crate) struct LoggedSubmission {
-    pub(crate) submission: Submission,
+pub(crate) struct DurableCommand {
+    pub(crate) submission: SubmittedCommand,
     pub(crate) index: LogIndex,
     pub(crate) timestamp: Timestamp,
     pub(crate) segment: SegmentNumber,
@@ -56,14 +56,14 @@ pub(crate) struct LogThread {
     pub(crate) disk_space: DiskSpace,
     /// Segments below this number are no longer needed. Set by the checkpoint thread.
     pub(crate) release: Arc<AtomicU64>,
-    pub(crate) durable: Sender<Vec<LoggedSubmission>>,
+    pub(crate) durable: Sender<Vec<DurableCommand>>,
     /// Commands that are known to fail, which are not logged again.
-    pub(crate) skipped: SkippedList,
+    pub(crate) skipped: SkippedCommandList,
 }
 
 impl LogThread {
     /// Runs until all senders of `submissions` are dropped or the disk fails.
-    pub(crate) fn run(mut self, submissions: &Receiver<Submission>) {
+    pub(crate) fn run(mut self, submissions: &Receiver<SubmittedCommand>) {
         let mut released = 0;
         while let Some(first) = self.next(submissions) {
             let mut staged = Vec::new();
@@ -93,15 +93,15 @@ impl LogThread {
 
     /// Returns the next command, or `None` when the channel closes. Once the log is idle, appends the trailing write
     /// that marks the last write as complete. If that fails, the next commit also fails and reports the error.
-    fn next(&mut self, submissions: &Receiver<Submission>) -> Option<Submission> {
-        match submissions.recv_timeout(TRAILING_WRITE_DELAY) {
+    fn next(&mut self, submissions: &Receiver<SubmittedCommand>) -> Option<SubmittedCommand> {
+        match submissions.recv_timeout(COMPLETION_MARKER_DELAY) {
             Ok(submission) => Some(submission),
             Err(RecvTimeoutError::Timeout) => {
-                let _poisoned = self.wal.commit_and_settle();
+                let _poisoned = self.wal.commit_and_mark_complete();
                 submissions.recv().ok()
             }
             Err(RecvTimeoutError::Disconnected) => {
-                let _poisoned = self.wal.commit_and_settle();
+                let _poisoned = self.wal.commit_and_mark_complete();
                 None
             }
         }
@@ -110,9 +110,9 @@ impl LogThread {
     /// Stages the first command and all queued commands, up to the size of one commit.
     fn stage_queued_commands(
         &mut self,
-        first: Submission,
-        submissions: &Receiver<Submission>,
-        staged: &mut Vec<LoggedSubmission>,
+        first: SubmittedCommand,
+        submissions: &Receiver<SubmittedCommand>,
+        staged: &mut Vec<DurableCommand>,
     ) -> LedgerResult<()> {
         let mut next = Some(first);
         while let Some(submission) = next {
@@ -128,8 +128,8 @@ impl LogThread {
     /// [`Body::Pulse`], keep the log readable by an older release.
     fn stage_command(
         &mut self,
-        submission: Submission,
-        staged: &mut Vec<LoggedSubmission>,
+        submission: SubmittedCommand,
+        staged: &mut Vec<DurableCommand>,
     ) -> LedgerResult<()> {
         if self.disk_space.has_waiters() {
             send_reply(submission.reply, Err(LedgerError::DiskFull(Arc::from("cannot write history"))));
@@ -143,13 +143,13 @@ impl LogThread {
             return self.append(submission, staged);
         }
         if self.behaviour < Behaviour::NEWEST
-            && self.stage_preceding_entry(Body::Behave(Behaviour::NEWEST), staged)?
+            && self.stage_entry_before_command(Body::Behave(Behaviour::NEWEST), staged)?
         {
             self.behaviour = Behaviour::NEWEST;
         }
         if self.current_caller != submission.actor {
             let name = submission.actor.as_deref().unwrap_or_default().to_owned();
-            if !self.stage_preceding_entry(Body::Caller(name), staged)? {
+            if !self.stage_entry_before_command(Body::Caller(name), staged)? {
                 send_reply(
                     submission.reply,
                     Err(LedgerError::DiskFull(Arc::from("cannot write the caller's name to the log"))),
@@ -162,18 +162,18 @@ impl LogThread {
     }
 
     /// Stages an entry that must precede a command. Returns whether there was disk space for it.
-    fn stage_preceding_entry(
+    fn stage_entry_before_command(
         &mut self,
         body: Body,
-        staged: &mut Vec<LoggedSubmission>,
+        staged: &mut Vec<DurableCommand>,
     ) -> LedgerResult<bool> {
         let (reply, _unused_receiver) = oneshot::channel();
         let before = staged.len();
-        self.append(Submission { body, actor: None, reply }, staged)?;
+        self.append(SubmittedCommand { body, actor: None, reply }, staged)?;
         Ok(staged.len() > before)
     }
 
-    fn append(&mut self, submission: Submission, staged: &mut Vec<LoggedSubmission>) -> LedgerResult<()> {
+    fn append(&mut self, submission: SubmittedCommand, staged: &mut Vec<DurableCommand>) -> LedgerResult<()> {
         let command = submission.body.command();
         let (kind, body) = command.encode();
         self.may_have_takings |=
@@ -205,7 +205,7 @@ impl LogThread {
             Ok(position) => {
                 self.last_timestamp = timestamp;
                 self.last_index = index;
-                staged.push(LoggedSubmission { submission, index, timestamp, segment: position.segment });
+                staged.push(DurableCommand { submission, index, timestamp, segment: position.segment });
                 Ok(())
             }
             Err(error @ WalError::Full { .. }) => {
@@ -232,8 +232,8 @@ pub(crate) fn send_reply(reply: oneshot::Sender<LedgerResult<Reply>>, result: Le
 
 /// After a disk failure, returns the error to all waiting and future callers until the ledger is dropped.
 fn fail_all_submissions(
-    staged: Vec<LoggedSubmission>,
-    submissions: &Receiver<Submission>,
+    staged: Vec<DurableCommand>,
+    submissions: &Receiver<SubmittedCommand>,
     error: &LedgerError,
 ) {
     for logged in staged {

@@ -19,8 +19,8 @@ use crate::stop::StopReason;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 use fen_book::{Account, AccountId, AccountSlot, Book, QueryFilter, RecordNumber};
 use fen_lookup::{
-    BrokenIndex, IndexEntry, IndexKind, IndexSource, IndexUpdateError, KeyPositions, Lookup, UNIT_POSITIONS,
-    UnitFingerprint,
+    BrokenIndex, IndexEntry, IndexKind, IndexSource, IndexUpdateError, KeyPositions, Lookup,
+    POSITIONS_PER_UNIT, UnitFingerprint,
 };
 use fen_store::background::lower_priority;
 use fen_store::disk_space::DiskSpace;
@@ -31,9 +31,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Number of accounts read between two commands.
-const ACCOUNTS_PER_READ: u32 = 4_096;
+const ACCOUNTS_PER_INDEX_READ: u32 = 4_096;
 /// How often to check for new accounts or an index that needs rebuilding.
-const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const INDEX_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Returns an account's customer, or `None` for the bank's control accounts.
 pub fn customer_of(id: AccountId) -> Option<u64> {
@@ -52,11 +52,11 @@ struct ReferenceIndexSource<'a>(&'a Journal);
 impl IndexSource for ReferenceIndexSource<'_> {
     type Error = JournalError;
 
-    fn units(&self) -> Result<u32, JournalError> {
+    fn unit_count(&self) -> Result<u32, JournalError> {
         Ok(self.0.sealed_chunk_count())
     }
 
-    fn name(&self, unit: u32) -> Result<Option<UnitFingerprint>, JournalError> {
+    fn unit_fingerprint(&self, unit: u32) -> Result<Option<UnitFingerprint>, JournalError> {
         Ok(self.0.segment_hash(unit).map(|hash| *hash.bytes()))
     }
 
@@ -75,15 +75,15 @@ fn account_count(book: &Book) -> u32 {
 impl<P: Past> IndexSource for CustomerIndexSource<'_, P> {
     type Error = LedgerError;
 
-    fn units(&self) -> LedgerResult<u32> {
-        self.0.look(|book| account_count(book) / UNIT_POSITIONS)
+    fn unit_count(&self) -> LedgerResult<u32> {
+        self.0.look(|book| account_count(book) / POSITIONS_PER_UNIT)
     }
 
     /// Accounts are never removed or reordered, so the last account's id and timestamp distinguish one ledger
     /// from another.
-    fn name(&self, unit: u32) -> LedgerResult<Option<UnitFingerprint>> {
+    fn unit_fingerprint(&self, unit: u32) -> LedgerResult<Option<UnitFingerprint>> {
         self.0.look(move |book| {
-            let last = AccountSlot::new(unit * UNIT_POSITIONS + (UNIT_POSITIONS - 1));
+            let last = AccountSlot::new(unit * POSITIONS_PER_UNIT + (POSITIONS_PER_UNIT - 1));
             let account = (last.get() < account_count(book)).then(|| book.accounts().read(last))?;
             let mut name = [0; 32];
             name[..16].copy_from_slice(&account.id.get().to_le_bytes());
@@ -94,13 +94,14 @@ impl<P: Past> IndexSource for CustomerIndexSource<'_, P> {
 
     fn entries(&self, unit: u32) -> LedgerResult<Vec<IndexEntry>> {
         let mut entries = Vec::new();
-        for first in (0..UNIT_POSITIONS).step_by(ACCOUNTS_PER_READ as usize) {
+        for first in (0..POSITIONS_PER_UNIT).step_by(ACCOUNTS_PER_INDEX_READ as usize) {
             let more: Vec<IndexEntry> = self.0.look(move |book| {
                 let customer = |position: u32| {
-                    let account = book.accounts().read(AccountSlot::new(unit * UNIT_POSITIONS + position));
+                    let account =
+                        book.accounts().read(AccountSlot::new(unit * POSITIONS_PER_UNIT + position));
                     Some((u128::from(customer_of(account.id)?), position))
                 };
-                (first..first + ACCOUNTS_PER_READ).filter_map(customer).collect()
+                (first..first + ACCOUNTS_PER_INDEX_READ).filter_map(customer).collect()
             })?;
             entries.extend(more);
         }
@@ -118,13 +119,13 @@ pub fn feed(
     should_continue: &dyn Fn() -> bool,
 ) -> Result<(), IndexUpdateError> {
     if let Some(journal) = past.journal() {
-        lookup.feed(IndexKind::Reference, &ReferenceIndexSource(journal), should_continue)?;
+        lookup.catch_up(IndexKind::Reference, &ReferenceIndexSource(journal), should_continue)?;
     }
-    lookup.feed(IndexKind::Customer, &CustomerIndexSource(past), should_continue)
+    lookup.catch_up(IndexKind::Customer, &CustomerIndexSource(past), should_continue)
 }
 
 /// The indexing thread.
-pub(crate) struct Indexer {
+pub(crate) struct IndexerThread {
     pub(crate) journal: Arc<Journal>,
     pub(crate) lookup: Arc<Lookup>,
     pub(crate) reads: Sender<ReadRequest>,
@@ -132,7 +133,7 @@ pub(crate) struct Indexer {
     pub(crate) stop: StopReason,
 }
 
-impl Past for Indexer {
+impl Past for IndexerThread {
     fn look<T: Send + 'static>(&self, look: impl FnOnce(&Book) -> T + Send + 'static) -> LedgerResult<T> {
         let (reply, receiver) = bounded(1);
         let read: ReadRequest = Box::new(move |shard| {
@@ -147,7 +148,7 @@ impl Past for Indexer {
     }
 }
 
-impl Indexer {
+impl IndexerThread {
     /// Runs until the ledger closes. Signals `opened` once the existing indexes are ready for queries.
     pub(crate) fn run(self, sealed: &Receiver<()>, opened: &Sender<()>) {
         let mut last_logged = None;
@@ -157,7 +158,7 @@ impl Indexer {
         let _ignored = opened.send(());
         loop {
             self.update(&|| !self.disk_space.is_closing(), &mut last_logged);
-            match sealed.recv_timeout(POLL_INTERVAL) {
+            match sealed.recv_timeout(INDEX_POLL_INTERVAL) {
                 Ok(()) | Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return,
             }
@@ -188,7 +189,7 @@ enum ReferenceQueryStage<'a> {
 }
 
 /// See [`sealed_transfers`].
-pub(crate) struct SealedTransfers<'a> {
+pub(crate) struct SealedTransferIter<'a> {
     journal: &'a Journal,
     filter: QueryFilter,
     numbers: Range<RecordNumber>,
@@ -203,21 +204,21 @@ pub(crate) fn sealed_transfers<'a>(
     lookup: Option<&'a Lookup>,
     filter: &QueryFilter,
     below: RecordNumber,
-) -> SealedTransfers<'a> {
+) -> SealedTransferIter<'a> {
     let lookup = lookup.filter(|_| filter.user_data_128 != 0);
     let positions = lookup
         .and_then(|lookup| lookup.find(IndexKind::Reference, filter.user_data_128, filter.reversed).ok());
-    let from = journal.numbers_at_timestamp(filter.timestamp_min).start;
-    let mut query = SealedTransfers {
+    let from = journal.record_range_at_timestamp(filter.timestamp_min).start;
+    let mut query = SealedTransferIter {
         journal,
         filter: *filter,
         numbers: from..below,
         stages: VecDeque::new(),
         remaining: filter.limit,
     };
-    let covered = positions.as_ref().map_or(0, KeyPositions::covered);
+    let indexed_position_count = positions.as_ref().map_or(0, KeyPositions::indexed_position_count);
     query.stages.extend(positions.map(|positions| ReferenceQueryStage::Index(positions, VecDeque::new())));
-    let rest = query.build_scan_stage(covered..below.get());
+    let rest = query.build_scan_stage(indexed_position_count..below.get());
     if filter.reversed {
         query.stages.push_front(rest);
     } else {
@@ -226,12 +227,12 @@ pub(crate) fn sealed_transfers<'a>(
     query
 }
 
-impl<'a> SealedTransfers<'a> {
+impl<'a> SealedTransferIter<'a> {
     fn build_scan_stage(&self, positions: Range<u64>) -> ReferenceQueryStage<'a> {
         let start = RecordNumber::new(positions.start).max(self.numbers.start);
         let end = RecordNumber::new(positions.end).min(self.numbers.end);
         let filter = QueryFilter { limit: u32::MAX, ..self.filter };
-        ReferenceQueryStage::Scan(self.journal.query_transfers_among(&filter, start..end.max(start)))
+        ReferenceQueryStage::Scan(self.journal.query_transfers_in_range(&filter, start..end.max(start)))
     }
 
     fn is_match(&self, found: &FoundRecord) -> bool {
@@ -250,7 +251,7 @@ enum QueryStepResult {
     End,
 }
 
-impl SealedTransfers<'_> {
+impl SealedTransferIter<'_> {
     fn advance_current_stage(&mut self) -> QueryStepResult {
         match self.stages.front_mut() {
             Some(ReferenceQueryStage::Scan(scan)) => {
@@ -295,7 +296,7 @@ impl SealedTransfers<'_> {
     }
 }
 
-impl Iterator for SealedTransfers<'_> {
+impl Iterator for SealedTransferIter<'_> {
     type Item = Result<FoundRecord, JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -319,16 +320,16 @@ impl Iterator for SealedTransfers<'_> {
 /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
 pub fn accounts_of(past: &impl Past, customer: u64) -> LedgerResult<Vec<Account>> {
     let mut positions: Vec<u64> = Vec::new();
-    let mut covered = 0;
+    let mut indexed_position_count = 0;
     let found = past.lookup().map(|lookup| lookup.find(IndexKind::Customer, u128::from(customer), false));
     if let Some(Ok(found)) = found {
-        let indexed_count = found.covered();
+        let indexed_count = found.indexed_position_count();
         if let Ok(runs) = found.collect::<Result<Vec<_>, _>>() {
-            (positions, covered) = (runs.into_iter().flatten().collect(), indexed_count);
+            (positions, indexed_position_count) = (runs.into_iter().flatten().collect(), indexed_count);
         }
     }
     past.look(move |book| {
-        let covered = u32::try_from(covered).unwrap_or(u32::MAX);
+        let indexed_position_count = u32::try_from(indexed_position_count).unwrap_or(u32::MAX);
         let indexed = positions.into_iter().map(|position| u32::try_from(position).unwrap_or(u32::MAX));
         let all = account_count(book);
         let account = |slot: u32| {
@@ -339,7 +340,7 @@ pub fn accounts_of(past: &impl Past, customer: u64) -> LedgerResult<Vec<Account>
         };
         indexed
             .filter(|slot| *slot < all)
-            .chain(covered..all)
+            .chain(indexed_position_count..all)
             .map(account)
             .filter(belongs_to_customer)
             .collect()

@@ -32,7 +32,7 @@ use zerocopy::IntoBytes as _;
 /// The tree level at which a segment is a single hash.
 const CHUNK_TREE_LEVEL: u32 = CHUNK_RECORDS.ilog2();
 /// The number of segment trees cached while proofs are built. Each takes 4 MiB.
-const CACHED_TREES_MAX: usize = 2;
+const CACHED_MERKLE_TREES_MAX: usize = 2;
 
 /// The data that a history head includes in addition to the tree's size and root.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -72,14 +72,14 @@ pub struct Excerpt {
 }
 
 /// The parts of a head that are read from the book. The tree root is calculated afterwards.
-struct BookSummary {
+struct HistoryHeadFields {
     business_date: Option<BusinessDate>,
     clock: Timestamp,
     books: Option<[u8; 32]>,
     ledgers: BTreeMap<u32, LedgerTotals>,
 }
 
-impl BookSummary {
+impl HistoryHeadFields {
     fn from_book(book: &Book, sealed: &[[u8; 32]], content: Content) -> Self {
         Self {
             business_date: book.loans().business_date(),
@@ -108,7 +108,7 @@ impl BookSummary {
 /// # Errors
 /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
 pub fn record_tree<P: Past>(past: &P) -> LedgerResult<RecordTree<'_>> {
-    let tail = past.look(TailRecords::of)?;
+    let tail = past.look(UnsealedRecords::of)?;
     Ok(RecordTree::new(past.journal(), tail))
 }
 
@@ -127,7 +127,7 @@ pub fn history_head(past: &impl Past, identity: u64, content: Content) -> Ledger
             (tail_start <= sealed_chunks).then(|| {
                 let below = sealed.iter().filter(|(number, _)| *number < tail_start);
                 let below: Vec<[u8; 32]> = below.map(|(_, hash)| *hash.bytes()).collect();
-                (BookSummary::from_book(book, &below, content), TailRecords::of(book))
+                (HistoryHeadFields::from_book(book, &below, content), UnsealedRecords::of(book))
             })
         })?;
         if let Some((state, tail)) = snapshot {
@@ -146,13 +146,13 @@ fn totals_by_ledger(book: &Book) -> BTreeMap<u32, LedgerTotals> {
 }
 
 /// A snapshot of the unsealed records.
-pub(crate) struct TailRecords {
+pub(crate) struct UnsealedRecords {
     full: Vec<Arc<Chunk>>,
     open_number: u32,
     open: Vec<Transfer>,
 }
 
-impl TailRecords {
+impl UnsealedRecords {
     pub(crate) fn of(book: &Book) -> Self {
         let open = book.tail().open_chunk();
         Self {
@@ -209,7 +209,7 @@ fn first_record_of(chunk: u32) -> u64 {
 }
 
 /// Returns the id of the command stored in a non-money record.
-fn command_id_in(records: &[Transfer]) -> Option<u128> {
+fn command_id_in_records(records: &[Transfer]) -> Option<u128> {
     match last_in(records)?.applied() {
         Ok(Applied::Agreements(command)) => command.order_id(),
         Ok(
@@ -231,14 +231,14 @@ fn leaf_hashes(records: &[Transfer]) -> Vec<TreeHash> {
 /// A snapshot of the tree over all records. See the module documentation.
 pub struct RecordTree<'a> {
     journal: Option<&'a Journal>,
-    tail: TailRecords,
+    tail: UnsealedRecords,
     open_leaves: Vec<TreeHash>,
     /// The cached trees of recently accessed full chunks.
     trees: BTreeMap<u32, PerfectTree>,
 }
 
 impl<'a> RecordTree<'a> {
-    pub(crate) fn new(journal: Option<&'a Journal>, tail: TailRecords) -> Self {
+    pub(crate) fn new(journal: Option<&'a Journal>, tail: UnsealedRecords) -> Self {
         let open_leaves = leaf_hashes(&tail.open);
         Self { journal, tail, open_leaves, trees: BTreeMap::new() }
     }
@@ -257,7 +257,7 @@ impl<'a> RecordTree<'a> {
             return Ok(None);
         }
         let root = tree::root(self, size)?;
-        self.persist_roots()?;
+        self.persist_merkle_roots()?;
         Ok(Some(root))
     }
 
@@ -296,7 +296,7 @@ impl<'a> RecordTree<'a> {
             }
             let mut command_records = std::mem::take(&mut parts);
             command_records.reverse();
-            if record.code.get() == AGREEMENT_CODE && command_id_in(&command_records) == Some(id) {
+            if record.code.get() == AGREEMENT_CODE && command_id_in_records(&command_records) == Some(id) {
                 return Ok(Some(number..number + to_u64(command_records.len())));
             }
         }
@@ -313,7 +313,7 @@ impl<'a> RecordTree<'a> {
             return Ok(None);
         }
         let path = tree::inclusion(self, number.get(), size)?;
-        self.persist_roots()?;
+        self.persist_merkle_roots()?;
         Ok(Some(path))
     }
 
@@ -326,10 +326,10 @@ impl<'a> RecordTree<'a> {
         if number.get() >= size || size > self.size() {
             return Ok(None);
         }
-        let Some(records) = self.records_since_caller(number)? else { return Ok(None) };
+        let Some(records) = self.records_since_caller_record(number)? else { return Ok(None) };
         let first = number.get() + 1 - to_u64(records.len());
         let path = tree::neighbours(self, &(first..number.get() + 1), size)?;
-        self.persist_roots()?;
+        self.persist_merkle_roots()?;
         Ok(Some(Excerpt { first: RecordNumber::new(first), records, path }))
     }
 
@@ -347,7 +347,7 @@ impl<'a> RecordTree<'a> {
             self.records_before(numbers.end).take(count).collect::<LedgerResult<Vec<Transfer>>>()?;
         records.reverse();
         let path = tree::neighbours(self, &numbers, size)?;
-        self.persist_roots()?;
+        self.persist_merkle_roots()?;
         Ok(Some(Excerpt { first: RecordNumber::new(numbers.start), records, path }))
     }
 
@@ -362,7 +362,7 @@ impl<'a> RecordTree<'a> {
     }
 
     /// Returns the records from the nearest caller record up to `last`.
-    fn records_since_caller(&self, last: RecordNumber) -> LedgerResult<Option<Vec<Transfer>>> {
+    fn records_since_caller_record(&self, last: RecordNumber) -> LedgerResult<Option<Vec<Transfer>>> {
         let mut records = Vec::new();
         for record in self.records_before(last.get() + 1).take(NEIGHBOURS_MAX) {
             let record = record?;
@@ -385,11 +385,11 @@ impl<'a> RecordTree<'a> {
             return Ok(None);
         }
         let path = tree::consistency(self, older, newer)?;
-        self.persist_roots()?;
+        self.persist_merkle_roots()?;
         Ok(Some(path))
     }
 
-    fn persist_roots(&self) -> LedgerResult<()> {
+    fn persist_merkle_roots(&self) -> LedgerResult<()> {
         match self.journal.map(Journal::persist_record_roots) {
             // The roots can be recalculated, so a full disk need not delay the result.
             Some(Err(error)) if !error.is_full() => Err(corruption_error(error)),
@@ -397,23 +397,23 @@ impl<'a> RecordTree<'a> {
         }
     }
 
-    fn chunk_root(&mut self, number: u32) -> LedgerResult<TreeHash> {
+    fn chunk_merkle_root(&mut self, number: u32) -> LedgerResult<TreeHash> {
         match self.journal {
             Some(journal) if self.tail.chunk_records(number).is_none() => {
                 journal.record_root(number).map_err(corruption_error)
             }
-            Some(_) | None => Ok(self.chunk_tree(number)?.root()),
+            Some(_) | None => Ok(self.chunk_merkle_tree(number)?.root()),
         }
     }
 
-    fn chunk_tree(&mut self, number: u32) -> LedgerResult<&PerfectTree> {
+    fn chunk_merkle_tree(&mut self, number: u32) -> LedgerResult<&PerfectTree> {
         if !self.trees.contains_key(&number) {
             let tree = match (self.tail.chunk_records(number), self.journal) {
                 (Some(records), _) => PerfectTree::new(leaf_hashes(records)),
                 (None, Some(journal)) => journal.record_tree(number).map_err(corruption_error)?,
                 (None, None) => unreachable!("an in-memory ledger retains all of its chunks"),
             };
-            if self.trees.len() == CACHED_TREES_MAX {
+            if self.trees.len() == CACHED_MERKLE_TREES_MAX {
                 self.trees.pop_first();
             }
             self.trees.insert(number, tree);
@@ -444,10 +444,10 @@ impl Subtrees for RecordTree<'_> {
             return Ok(PerfectTree::new(self.open_leaves[first..first + (1 << level)].to_vec()).root());
         }
         if level == CHUNK_TREE_LEVEL {
-            return self.chunk_root(chunk);
+            return self.chunk_merkle_root(chunk);
         }
         Ok(self
-            .chunk_tree(chunk)?
+            .chunk_merkle_tree(chunk)?
             .whole(level, offset)
             .expect("a complete tree contains all of its subtrees"))
     }

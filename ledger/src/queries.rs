@@ -16,7 +16,7 @@ use fen_book::{
 use fen_lookup::IndexKind;
 
 /// Replaces empty caller names with the name for the process that embeds the ledger.
-fn name_empty_callers_local(names: Vec<Option<String>>) -> Vec<Option<String>> {
+fn replace_empty_callers_with_local(names: Vec<Option<String>>) -> Vec<Option<String>> {
     let local = |name: String| if name.is_empty() { LOCAL.to_owned() } else { name };
     names.into_iter().map(|name| name.map(local)).collect()
 }
@@ -165,8 +165,9 @@ impl Ledger {
     /// Returns the numbers of sealed records and of accounts that the secondary indexes cover, or `None` if
     /// they are disabled.
     pub fn indexed(&self) -> Option<[u64; 2]> {
-        self.lookup()
-            .map(|lookup| [IndexKind::Reference, IndexKind::Customer].map(|kind| lookup.covered(kind)))
+        self.lookup().map(|lookup| {
+            [IndexKind::Reference, IndexKind::Customer].map(|kind| lookup.indexed_position_count(kind))
+        })
     }
 
     /// Searches for transfers. See [`search::transfers`].
@@ -232,7 +233,7 @@ impl Ledger {
     /// # Errors
     /// Same as the linked function.
     pub fn requested_by(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
-        Ok(name_empty_callers_local(actor::requested_by(self, ids)?))
+        Ok(replace_empty_callers_with_local(actor::requested_by(self, ids)?))
     }
 
     /// Returns the callers that opened the given accounts. See [`actor::opened_by`].
@@ -240,6 +241,6 @@ impl Ledger {
     /// # Errors
     /// Same as the linked function.
     pub fn opened_by(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<String>>> {
-        Ok(name_empty_callers_local(actor::opened_by(self, ids)?))
+        Ok(replace_empty_callers_with_local(actor::opened_by(self, ids)?))
     }
 }

@@ -11,9 +11,9 @@
 
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::format::{FormatFile, check_or_create};
-use crate::index_files::IndexFiles;
+use crate::index_files::IdIndexFiles;
 use crate::shard::{CheckpointHeader, Shard, touched_ids};
-use crate::skipped::{SkippedCommand, SkippedList, skipped_command_error};
+use crate::skipped::{SkippedCommand, SkippedCommandList, skipped_command_error};
 use crate::stop::panic_message;
 use fen_book::snapshot::StoredIndexSource;
 use fen_book::{Chunk, Command, Reply};
@@ -67,15 +67,15 @@ pub(crate) struct RecoveredLedger {
     pub(crate) replayed_bytes: u64,
     pub(crate) malformed: Vec<MalformedEntry>,
     /// Rebuilds the book if a command fails.
-    pub(crate) recoverer: Recoverer,
+    pub(crate) recoverer: RecoveryStorage,
 }
 
 /// The storage from which a ledger's book is rebuilt.
-pub(crate) struct Recoverer {
+pub(crate) struct RecoveryStorage {
     disk: Arc<dyn Disk>,
     journal: Arc<Journal>,
     pub(crate) identity: u64,
-    pub(crate) skipped: SkippedList,
+    pub(crate) skipped: SkippedCommandList,
 }
 
 /// The book as rebuilt up to and including a failed entry.
@@ -97,11 +97,11 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<RecoveredLedger> {
     let FormatFile { identity } = check_or_create(disk)?;
     let journal =
         Journal::open(Arc::clone(disk), Path::new("journal")).map_err(|error| open_error(&error))?;
-    let recoverer = Recoverer {
+    let recoverer = RecoveryStorage {
         disk: Arc::clone(disk),
         journal: Arc::new(journal),
         identity,
-        skipped: SkippedList::open(disk)?,
+        skipped: SkippedCommandList::open(disk)?,
     };
     let mut suspect = None;
     loop {
@@ -133,7 +133,7 @@ pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<RecoveredLedger> {
     }
 }
 
-impl Recoverer {
+impl RecoveryStorage {
     fn wal_options(&self) -> WalOptions {
         WalOptions::new(self.identity)
     }
@@ -210,7 +210,7 @@ enum ReplayError {
 /// The state of a log replay on top of a checkpoint.
 struct LogReplay<'a> {
     shard: Shard,
-    skipped: &'a SkippedList,
+    skipped: &'a SkippedCommandList,
     /// The entry at which the previous replay failed.
     suspect: Option<u64>,
     /// The description of the suspect while it is being applied.
@@ -225,7 +225,7 @@ struct LogReplay<'a> {
 }
 
 impl<'a> LogReplay<'a> {
-    fn from_checkpoint(shard: Shard, skipped: &'a SkippedList, suspect: Option<u64>) -> Self {
+    fn from_checkpoint(shard: Shard, skipped: &'a SkippedCommandList, suspect: Option<u64>) -> Self {
         let checkpoint_index = shard.applied().get();
         let (suspect_entry, is_applying, replayed_entries, replayed_bytes, malformed, reply) =
             Default::default();
@@ -296,7 +296,7 @@ struct RestoredCheckpoint {
 fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<RestoredCheckpoint> {
     let path = Path::new(CHECKPOINT_DIRECTORY);
     let newest = PageStore::open(Arc::clone(disk), path);
-    let indexes: Arc<dyn StoredIndexSource> = Arc::new(IndexFiles(Arc::clone(disk)));
+    let indexes: Arc<dyn StoredIndexSource> = Arc::new(IdIndexFiles(Arc::clone(disk)));
     let restored = match &newest {
         Ok(store) => Shard::restore_with_indexes(store, Arc::clone(journal), Some(&indexes)),
         Err(error) => Err(open_error(error)),

@@ -81,11 +81,11 @@ impl Shard {
     }
 
     pub fn takes_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
-        self.set_payment_steps(steps);
+        self.set_cross_shard_payment_steps(steps);
     }
 
     pub fn pays_what_is_due(&mut self, transfers: BTreeSet<TransferId>) {
-        self.set_claim_payments(transfers);
+        self.set_cross_shard_claim_payments(transfers);
     }
 
     pub fn tell_grants(&mut self, grants: &str) {

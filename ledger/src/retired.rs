@@ -7,7 +7,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 /// A checkpoint as a source of pages. Both fields are immutable, so a panic cannot leave them inconsistent.
-struct CheckpointPages {
+struct CheckpointPageSource {
     generation: AssertUnwindSafe<Arc<Generation>>,
     marker: AssertUnwindSafe<CorruptionMarker>,
 }
@@ -15,10 +15,10 @@ struct CheckpointPages {
 /// Returns a source that keeps the checkpoint's pages from being overwritten for as long as it exists.
 pub(crate) fn page_source(generation: Arc<Generation>, marker: &CorruptionMarker) -> Arc<dyn PageSource> {
     let (generation, marker) = (AssertUnwindSafe(generation), AssertUnwindSafe(marker.clone()));
-    Arc::new(CheckpointPages { generation, marker })
+    Arc::new(CheckpointPageSource { generation, marker })
 }
 
-impl PageSource for CheckpointPages {
+impl PageSource for CheckpointPageSource {
     fn read(&self, table: u16, page: u32) -> Result<Option<Vec<u8>>, PageSourceError> {
         let mut bytes = vec![0; PAGE_BYTES];
         match self.generation.read(PageId { table, page }, &mut bytes) {

@@ -11,7 +11,7 @@ use fen_store::journal::{Journal, JournalError};
 use std::sync::Arc;
 
 /// The state of the seal thread.
-pub(crate) struct Sealer {
+pub(crate) struct SealThread {
     pub(crate) journal: Arc<Journal>,
     pub(crate) notifications: Sender<ApplyNotification>,
     pub(crate) sealed: Sender<u32>,
@@ -23,7 +23,7 @@ pub(crate) struct Sealer {
     pub(crate) disk_space: DiskSpace,
 }
 
-impl Sealer {
+impl SealThread {
     /// Runs until the apply thread exits or a segment cannot be written.
     pub(crate) fn run(self, chunks: &Receiver<Arc<Chunk>>) {
         lower_priority();

@@ -163,7 +163,7 @@ impl TransferSearch {
     }
 
     /// Returns the part of the search that segment zone maps and block columns can evaluate.
-    fn coarse_filter(&self) -> QueryFilter {
+    fn segment_prefilter(&self) -> QueryFilter {
         let timestamps = self.timestamp_bounds();
         QueryFilter {
             user_data_128: self.user_data_128.single_value().unwrap_or_default(),
@@ -310,7 +310,7 @@ impl AccountSearch {
     }
 }
 
-fn scan_tail(book: &Book, search: &TransferSearch) -> Vec<Transfer> {
+fn scan_unsealed_transfers(book: &Book, search: &TransferSearch) -> Vec<Transfer> {
     let limit = usize::try_from(search.capped_limit()).unwrap_or(usize::MAX);
     let is_match = |record: &&Transfer| search.matches(record);
     let chunks = book.tail().chunks();
@@ -380,7 +380,8 @@ pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<F
         return search_account_entries(history, account, search);
     }
     let owned_search = search.clone();
-    let (tail, below) = history.look(move |book| (scan_tail(book, &owned_search), book.tail_start()))?;
+    let (tail, below) =
+        history.look(move |book| (scan_unsealed_transfers(book, &owned_search), book.tail_start()))?;
     let mut errors = Vec::new();
     let Some(journal) = history.journal() else {
         return Ok(FoundTransfers { transfers: tail, faults: errors });
@@ -389,7 +390,7 @@ pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<F
     if search.direction.is_reversed() {
         found.extend(tail.iter().copied());
     }
-    let mut sealed = sealed_transfers(journal, history.lookup(), &search.coarse_filter(), below);
+    let mut sealed = sealed_transfers(journal, history.lookup(), &search.segment_prefilter(), below);
     while !search.has_reached_limit(&found) {
         match sealed.next() {
             Some(Ok(next)) if search.matches(&next.record) => found.push(next.record),

@@ -63,7 +63,7 @@ pub struct Shard {
     applied: LogIndex,
     replay_from: SegmentNumber,
     next_to_seal: u32,
-    day_end_work: DayEndWork,
+    day_end_work: DayEndReplayCost,
     /// The index of the last applied entry at the last `freeze`. Cleared when that checkpoint is attached.
     frozen_at: Option<LogIndex>,
     marker: CorruptionMarker,
@@ -72,14 +72,14 @@ pub struct Shard {
 /// The work done by day-ends, expressed as bytes of transfers that take about as long to apply. A day-end
 /// command is only a few bytes, however much work it causes.
 #[derive(Default)]
-struct DayEndWork {
+struct DayEndReplayCost {
     /// The work of the day-end in progress.
     in_progress: u64,
     /// The work of completed day-ends that has not been collected yet.
     done: u64,
 }
 
-impl DayEndWork {
+impl DayEndReplayCost {
     fn add_chunk(&mut self, chunk: &DayEndReply, records: u64) {
         self.in_progress += records.max(u64::from(chunk.loans)) * size_of::<Transfer>() as u64;
         if chunk.is_done {
@@ -142,7 +142,7 @@ impl Shard {
                 applied,
                 replay_from,
                 next_to_seal,
-                day_end_work: DayEndWork::default(),
+                day_end_work: DayEndReplayCost::default(),
                 frozen_at: None,
                 marker: store.corruption_marker(),
             });
@@ -159,9 +159,9 @@ impl Shard {
             )));
         }
         let mut restore = Restore::of(&header.book).map_err(|reason| open_error(&reason))?;
-        let (generation, marker) = (store.hold_current(), store.corruption_marker());
+        let (generation, marker) = (store.pin_current_generation(), store.corruption_marker());
         verify_retired_records(&generation, &marker).map_err(|error| checkpoint_load_error(&error))?;
-        let skipped = restore.skip_retired(page_source(Arc::clone(&generation), &marker));
+        let skipped = restore.leave_retired_records_on_disk(page_source(Arc::clone(&generation), &marker));
         let skipped = skipped.map_err(|reason| open_error(&reason))?;
         if let Some(indexes) = indexes {
             restore.use_stored_indexes(indexes);
@@ -188,7 +188,7 @@ impl Shard {
             applied: LogIndex::new(header.applied),
             replay_from: SegmentNumber::new(header.replay_from),
             next_to_seal: header.book.chunk,
-            day_end_work: DayEndWork::default(),
+            day_end_work: DayEndReplayCost::default(),
             frozen_at: None,
             marker,
         })
@@ -253,7 +253,7 @@ impl Shard {
         })
     }
 
-    /// Declares that the checkpoint of the last [`Shard::freeze`] is durable, so that [`Shard::retire_step`] can
+    /// Declares that the checkpoint of the last [`Shard::freeze`] is durable, so that [`Shard::run_retirement_step`] can
     /// retire records to it. Any other checkpoint is ignored.
     pub fn attach_checkpoint(&mut self, generation: Arc<Generation>) {
         let header = CheckpointHeader::read_from_prefix(generation.header()).ok();
@@ -263,12 +263,12 @@ impl Shard {
         }
     }
 
-    /// See [`Book::retire_step`].
+    /// See [`Book::run_retirement_step`].
     ///
     /// # Errors
     /// See [`Shard::catch_storage_failure`].
-    pub fn retire_step(&mut self) -> LedgerResult<bool> {
-        self.catch_storage_failure(|shard| shard.book.retire_step())
+    pub fn run_retirement_step(&mut self) -> LedgerResult<bool> {
+        self.catch_storage_failure(|shard| shard.book.run_retirement_step())
     }
 
     /// Returns the work of day-ends since the last call, as bytes of transfers that take about as long to
@@ -320,7 +320,7 @@ impl Shard {
         for (_, found) in self.journal.find_transfers_before(below, &posted)? {
             prefetch.add_record(found.record);
         }
-        for (_, found) in self.journal.resolutions_before(below, &resolved)? {
+        for (_, found) in self.journal.find_resolutions_before(below, &resolved)? {
             prefetch.add_resolution(found.record);
         }
         for timestamp in &referenced.stamps {
@@ -382,9 +382,9 @@ impl Shard {
         self.book.set_remote_payees(payees);
     }
 
-    /// See [`Book::set_payment_steps`].
-    pub fn set_payment_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
-        self.book.set_payment_steps(steps);
+    /// See [`Book::set_cross_shard_payment_steps`].
+    pub fn set_cross_shard_payment_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
+        self.book.set_cross_shard_payment_steps(steps);
     }
 
     /// See [`Book::moves_between_shards`].
@@ -392,19 +392,19 @@ impl Shard {
         self.book.moves_between_shards();
     }
 
-    /// See [`Book::expect_client_posts`].
-    pub fn expect_client_posts(&mut self) {
-        self.book.expect_client_posts();
+    /// See [`Book::mark_next_posts_as_from_client`].
+    pub fn mark_next_posts_as_from_client(&mut self) {
+        self.book.mark_next_posts_as_from_client();
     }
 
-    /// See [`Book::expect_closed_payees`].
-    pub fn expect_closed_payees(&mut self, posts: std::collections::BTreeSet<TransferId>) {
-        self.book.expect_closed_payees(posts);
+    /// See [`Book::set_posts_to_closed_payees`].
+    pub fn set_posts_to_closed_payees(&mut self, posts: std::collections::BTreeSet<TransferId>) {
+        self.book.set_posts_to_closed_payees(posts);
     }
 
-    /// See [`Book::set_remote_usage`].
-    pub fn set_remote_usage(&mut self, product: u128, usage: fen_book::other_shards::ProductUsage) {
-        self.book.set_remote_usage(product, usage);
+    /// See [`Book::set_remote_product_usage`].
+    pub fn set_remote_product_usage(&mut self, product: u128, usage: fen_book::other_shards::ProductUsage) {
+        self.book.set_remote_product_usage(product, usage);
     }
 
     /// See [`Book::forget_sent`].
@@ -414,9 +414,9 @@ impl Shard {
         }
     }
 
-    /// See [`Book::set_claim_payments`].
-    pub fn set_claim_payments(&mut self, transfers: BTreeSet<TransferId>) {
-        self.book.set_claim_payments(transfers);
+    /// See [`Book::set_cross_shard_claim_payments`].
+    pub fn set_cross_shard_claim_payments(&mut self, transfers: BTreeSet<TransferId>) {
+        self.book.set_cross_shard_claim_payments(transfers);
     }
 
     /// See [`Book::set_caller`].
@@ -434,10 +434,10 @@ impl Shard {
         self.book.free_unpacked_records();
     }
 
-    /// Calls [`Book::serve`] and then [`Book::pack_unserved_customers`].
+    /// Calls [`Book::serve`] and then [`Book::pack_customers_of_other_shards`].
     pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
         self.book.serve(visible, deciding);
-        self.book.pack_unserved_customers();
+        self.book.pack_customers_of_other_shards();
     }
 
     /// See [`Book::quarantine_day_end_task`].

@@ -30,15 +30,15 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-const LIST_FILE_NAME: &str = "PASSED_OVER";
+const SKIPPED_LIST_FILE_NAME: &str = "PASSED_OVER";
 const TEMP_FILE_NAME: &str = "PASSED_OVER.new";
-const LIST_FILE_HEADER: &str = "fen passed over, format 1";
+const SKIPPED_LIST_HEADER: &str = "fen passed over, format 1";
 /// The operation name of a day-end.
 const DAY_END_OPERATION: &str = "day_end";
 /// Maximum length of a stored reason.
-const REASON_BYTES_MAX: usize = 400;
+const SKIP_REASON_BYTES_MAX: usize = 400;
 /// Maximum size of the list that is read.
-const LIST_BYTES_MAX: u64 = 16 << 20;
+const SKIPPED_LIST_BYTES_MAX: u64 = 16 << 20;
 
 /// A logged command that failed an assertion.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -70,7 +70,7 @@ impl SkippedCommand {
     /// processing.
     pub(crate) fn with_failure(self, reason: &str, task: Option<(DayEndTask, u128)>) -> Self {
         let reason: String = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
-        let end = reason.floor_char_boundary(REASON_BYTES_MAX.min(reason.len()));
+        let end = reason.floor_char_boundary(SKIP_REASON_BYTES_MAX.min(reason.len()));
         let quarantined = task.filter(|_| self.op == DAY_END_OPERATION);
         Self {
             reason: reason[..end].trim().to_owned(),
@@ -122,14 +122,14 @@ fn to_legacy_day_end_item(quarantined: Option<(DayEndTask, u128)>) -> Option<(Da
 
 /// One ledger's list. Clones share the same state.
 #[derive(Clone)]
-pub(crate) struct SkippedList {
+pub(crate) struct SkippedCommandList {
     disk: Arc<dyn Disk>,
     listed: Arc<Mutex<Vec<SkippedCommand>>>,
     /// Whether the list has any entries. A healthy ledger only ever checks this flag.
     has_any: Arc<AtomicBool>,
 }
 
-impl SkippedList {
+impl SkippedCommandList {
     /// Loads the list. The file does not exist if nothing has ever failed.
     pub(crate) fn open(disk: &Arc<dyn Disk>) -> LedgerResult<Self> {
         let listed = read(disk.as_ref())?;
@@ -195,19 +195,20 @@ pub(crate) fn skipped_command_error(listed: &SkippedCommand) -> LedgerError {
 }
 
 fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
-    let open_error =
-        |error: &dyn std::fmt::Display| LedgerError::Open(Arc::from(format!("{LIST_FILE_NAME}: {error}")));
-    let file = match disk.open(Path::new(LIST_FILE_NAME)) {
+    let open_error = |error: &dyn std::fmt::Display| {
+        LedgerError::Open(Arc::from(format!("{SKIPPED_LIST_FILE_NAME}: {error}")))
+    };
+    let file = match disk.open(Path::new(SKIPPED_LIST_FILE_NAME)) {
         Ok(file) => file,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
         Err(error) => return Err(open_error(&error)),
     };
-    let size = file.size().map_err(|error| open_error(&error))?.min(LIST_BYTES_MAX);
+    let size = file.size().map_err(|error| open_error(&error))?.min(SKIPPED_LIST_BYTES_MAX);
     let mut text = vec![0; usize::try_from(size).unwrap_or_default()];
     file.read_at(&mut text, 0).map_err(|error| open_error(&error))?;
     let text = String::from_utf8_lossy(&text);
     let mut lines = text.lines();
-    if lines.next() != Some(LIST_FILE_HEADER) {
+    if lines.next() != Some(SKIPPED_LIST_HEADER) {
         return Err(open_error(&"unsupported format: use a newer release"));
     }
     let line =
@@ -216,7 +217,8 @@ fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
 }
 
 fn write(disk: &dyn Disk, listed: &[SkippedCommand]) -> std::io::Result<()> {
-    let lines = [LIST_FILE_HEADER.to_owned()].into_iter().chain(listed.iter().map(SkippedCommand::to_line));
+    let lines =
+        [SKIPPED_LIST_HEADER.to_owned()].into_iter().chain(listed.iter().map(SkippedCommand::to_line));
     let text: String = lines.map(|line| line + "\n").collect();
     match disk.remove(Path::new(TEMP_FILE_NAME)) {
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
@@ -225,7 +227,7 @@ fn write(disk: &dyn Disk, listed: &[SkippedCommand]) -> std::io::Result<()> {
     let file = disk.create(Path::new(TEMP_FILE_NAME))?;
     file.write_at(text.as_bytes(), 0)?;
     file.sync()?;
-    disk.rename(Path::new(TEMP_FILE_NAME), Path::new(LIST_FILE_NAME))?;
+    disk.rename(Path::new(TEMP_FILE_NAME), Path::new(SKIPPED_LIST_FILE_NAME))?;
     disk.sync_dir(Path::new(""))
 }
 

@@ -123,7 +123,7 @@ pub(crate) enum PeriodBound {
 }
 
 /// The part of a statement that is read from the book.
-struct TailStatement {
+struct UnsealedStatementPart {
     account: Account,
     slot: AccountSlot,
     newest_sealed: Option<u32>,
@@ -147,7 +147,7 @@ pub(crate) fn bound_at_timestamp(book: &Book, timestamp: Timestamp) -> PeriodBou
     }
 }
 
-fn timestamp_successor(timestamp: Timestamp) -> Timestamp {
+fn next_timestamp(timestamp: Timestamp) -> Timestamp {
     Timestamp::new(timestamp.get().saturating_add(1))
 }
 
@@ -158,17 +158,19 @@ fn business_date_to_day(date: BusinessDate) -> Day {
 /// Returns a period's first timestamp and its exclusive end, which is `None` if the period is open-ended.
 pub(crate) fn period_timestamp_range(period: &Period, book: &Book) -> (Timestamp, Option<Timestamp>) {
     let days = book.loans().days();
-    let close = |day: Day| days.close_of(day, book.clock()).map(timestamp_successor);
+    let close = |day: Day| days.close_of(day, book.clock()).map(next_timestamp);
     match period {
         Period::All => (Timestamp::ZERO, None),
-        Period::Stamps { min, max } => (*min, (!max.is_zero()).then(|| timestamp_successor(*max))),
-        Period::Booked { first, last } => (day_start(*first, &close), close(business_date_to_day(*last))),
-        Period::Valued { first, .. } => (day_start(*first, &close), None),
+        Period::Stamps { min, max } => (*min, (!max.is_zero()).then(|| next_timestamp(*max))),
+        Period::Booked { first, last } => {
+            (day_start_timestamp(*first, &close), close(business_date_to_day(*last)))
+        }
+        Period::Valued { first, .. } => (day_start_timestamp(*first, &close), None),
     }
 }
 
 /// Returns the first timestamp of a day, or the maximum timestamp for a future day.
-fn day_start(first: BusinessDate, close: &impl Fn(Day) -> Option<Timestamp>) -> Timestamp {
+fn day_start_timestamp(first: BusinessDate, close: &impl Fn(Day) -> Option<Timestamp>) -> Timestamp {
     match business_date_to_day(first).plus_days(-1) {
         Some(before) => close(before).unwrap_or(Timestamp::MAX),
         None => Timestamp::ZERO,
@@ -206,7 +208,7 @@ impl StatementQuery {
 ///
 /// # Errors
 /// Returns [`crate::LedgerError::Cursor`] if the cursor does not belong to this statement.
-fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<TailStatement>> {
+fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<UnsealedStatementPart>> {
     let Some(slot) = book.accounts().slot_of(request.account_id) else { return Ok(None) };
     let Some(account) = book.account(request.account_id) else { return Ok(None) };
     if let Some(cursor) = &request.after {
@@ -237,7 +239,7 @@ fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<TailS
             book.tail_entries(&request.account_filter(), &numbers, |_record| true)
         }
     };
-    Ok(Some(TailStatement {
+    Ok(Some(UnsealedStatementPart {
         account,
         slot,
         newest_sealed: book.newest_sealed_chunk_of(slot).checked_sub(1),
@@ -272,7 +274,7 @@ pub fn statement(history: &impl Past, request: &StatementQuery) -> LedgerResult<
 /// Returns [`crate::LedgerError::Cursor`] if the cursor does not belong to this statement.
 fn finish(
     journal: Option<&Journal>,
-    tail_part: TailStatement,
+    tail_part: UnsealedStatementPart,
     request: &StatementQuery,
 ) -> LedgerResult<Statement> {
     let (days, value_dates) = (tail_part.days, tail_part.value_dates);
@@ -293,7 +295,7 @@ fn finish(
             }
             let numbers = tail_part.bounds.map(|bound| match bound {
                 PeriodBound::Number(number) => number..number,
-                PeriodBound::Timestamp(timestamp) => journal.numbers_at_timestamp(timestamp),
+                PeriodBound::Timestamp(timestamp) => journal.record_range_at_timestamp(timestamp),
             });
             for (bound_balances, numbers) in bound_balances.iter_mut().zip(&numbers) {
                 if bound_balances.is_none() {

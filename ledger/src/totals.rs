@@ -42,7 +42,8 @@ impl Total {
 impl fmt::Display for Total {
     /// Formats the sum as a decimal number of any length.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut limbs = [self.high >> 64, self.high & LIMB_MASK, self.low >> 64, self.low & LIMB_MASK];
+        let mut limbs =
+            [self.high >> 64, self.high & LOW_64_BITS_MASK, self.low >> 64, self.low & LOW_64_BITS_MASK];
         let mut digits = Vec::new();
         while limbs.iter().any(|limb| *limb != 0) || digits.is_empty() {
             let mut remainder = 0u128;
@@ -63,7 +64,7 @@ impl std::str::FromStr for Total {
 
     /// Parses decimal digits, as written by `Display`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        const TOO_LARGE: &str = "the total exceeds 256 bits";
+        const TOTAL_OVERFLOW_MESSAGE: &str = "the total exceeds 256 bits";
         if text.is_empty() || !text.bytes().all(|digit| digit.is_ascii_digit()) {
             return Err("a total must consist of decimal digits");
         }
@@ -71,15 +72,19 @@ impl std::str::FromStr for Total {
         for digit in text.bytes() {
             // Multiply by ten and add the digit, on 64-bit limbs.
             let mut carry = u128::from(digit - b'0');
-            let mut limbs =
-                [total.low & LIMB_MASK, total.low >> 64, total.high & LIMB_MASK, total.high >> 64];
+            let mut limbs = [
+                total.low & LOW_64_BITS_MASK,
+                total.low >> 64,
+                total.high & LOW_64_BITS_MASK,
+                total.high >> 64,
+            ];
             for limb in &mut limbs {
                 let value = *limb * 10 + carry;
-                *limb = value & LIMB_MASK;
+                *limb = value & LOW_64_BITS_MASK;
                 carry = value >> 64;
             }
             if carry > 0 {
-                return Err(TOO_LARGE);
+                return Err(TOTAL_OVERFLOW_MESSAGE);
             }
             total = Self { high: limbs[3] << 64 | limbs[2], low: limbs[1] << 64 | limbs[0] };
         }
@@ -87,7 +92,7 @@ impl std::str::FromStr for Total {
     }
 }
 
-const LIMB_MASK: u128 = 0xffff_ffff_ffff_ffff;
+const LOW_64_BITS_MASK: u128 = 0xffff_ffff_ffff_ffff;
 
 /// The trial balance of one ledger.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]

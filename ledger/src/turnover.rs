@@ -17,7 +17,7 @@ use crate::past::Past;
 use crate::statement::{LINES_MAX, Period, StatementQuery, period_timestamp_range, statement};
 use crate::totals::Total;
 use fen_book::{AccountId, AccountSlot, Amount, Book, BusinessDate, Timestamp, Transfer};
-use fen_store::segment::CodeFlow;
+use fen_store::segment::CodeTurnover;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -141,7 +141,7 @@ impl TurnoverAccumulator {
         Self { query: *query, intervals: reporting_intervals(book, query), sums: BTreeMap::new() }
     }
 
-    fn add_flow(&mut self, interval: usize, flow: &CodeFlow) {
+    fn add_code_turnover(&mut self, interval: usize, flow: &CodeTurnover) {
         let query = &self.query;
         let is_match = query.ledger.is_none_or(|ledger| ledger == flow.ledger)
             && query.code.is_none_or(|code| code == flow.code);
@@ -159,16 +159,16 @@ impl TurnoverAccumulator {
 
     fn add_record(&mut self, record: &Transfer) {
         let flow =
-            CodeFlow::from_transfer(record.ledger.get(), record.code.get(), record.flags, record.amount);
+            CodeTurnover::from_transfer(record.ledger.get(), record.code.get(), record.flags, record.amount);
         let timestamp = record.timestamp;
         let index = self.intervals.partition_point(|interval| interval.end <= timestamp);
         let is_in_interval = self.intervals.get(index).is_some_and(|interval| interval.first <= timestamp);
         if let Some(flow) = flow.filter(|_| is_in_interval) {
-            self.add_flow(index, &flow);
+            self.add_code_turnover(index, &flow);
         }
     }
 
-    fn add_tail(&mut self, book: &Book) {
+    fn add_unsealed_records(&mut self, book: &Book) {
         for record in book.tail().chunks().flat_map(|chunk| &chunk.records) {
             self.add_record(record);
         }
@@ -190,7 +190,7 @@ pub fn turnover(history: &impl Past, query: &TurnoverQuery) -> LedgerResult<Turn
     let query = *query;
     let (mut tally, tail_start) = history.look(move |book| {
         let mut tally = TurnoverAccumulator::new(book, &query);
-        tally.add_tail(book);
+        tally.add_unsealed_records(book);
         (tally, book.tail_start())
     })?;
     let Some(journal) = history.journal() else { return Ok(tally.into_report(Vec::new())) };
@@ -198,9 +198,10 @@ pub fn turnover(history: &impl Past, query: &TurnoverQuery) -> LedgerResult<Turn
     for (index, interval) in tally.intervals.clone().into_iter().enumerate() {
         // Include a corrupt block at either end, so that it is reported.
         let [first, end] =
-            [interval.first, interval.end].map(|timestamp| journal.numbers_at_timestamp(timestamp));
+            [interval.first, interval.end].map(|timestamp| journal.record_range_at_timestamp(timestamp));
         let numbers = first.start.min(tail_start)..end.end.min(tail_start);
-        let errors_found = journal.for_each_flow(&numbers, |flow| tally.add_flow(index, flow));
+        let errors_found =
+            journal.for_each_code_turnover(&numbers, |flow| tally.add_code_turnover(index, flow));
         errors.extend(errors_found.iter().map(|error| error_message(error)));
     }
     Ok(tally.into_report(errors))

@@ -19,9 +19,9 @@ use std::thread::{self, Thread};
 
 const CNY: LedgerCode = LedgerCode::new(156);
 
-struct Unpark(Thread);
+struct ThreadWaker(Thread);
 
-impl Wake for Unpark {
+impl Wake for ThreadWaker {
     fn wake(self: Arc<Self>) {
         self.0.unpark();
     }
@@ -30,7 +30,7 @@ impl Wake for Unpark {
 /// A minimal async executor.
 fn block_on<F: Future>(future: F) -> F::Output {
     let mut future = pin!(future);
-    let waker = Arc::new(Unpark(thread::current())).into();
+    let waker = Arc::new(ThreadWaker(thread::current())).into();
     loop {
         match future.as_mut().poll(&mut Context::from_waker(&waker)) {
             Poll::Ready(output) => return output,

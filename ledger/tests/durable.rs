@@ -46,7 +46,7 @@ fn transfer(id: u128) -> Transfer {
     }
 }
 
-fn fill(ledger: &Ledger, ids: std::ops::Range<u128>) -> LedgerResult<()> {
+fn post_transfers(ledger: &Ledger, ids: std::ops::Range<u128>) -> LedgerResult<()> {
     let all: Vec<Transfer> = ids.map(transfer).collect();
     for batch in all.chunks(8_000) {
         for outcome in ledger.create_transfers(batch)? {
@@ -70,7 +70,7 @@ fn reopened_ledger_has_the_same_state() {
         let ledger = Ledger::open_with(directory.path(), &options(checkpoint_bytes)).unwrap();
         let accounts: Vec<Account> = (1..=ACCOUNTS).map(account).collect();
         ledger.create_accounts(&accounts).unwrap();
-        fill(&ledger, 1..200_000).unwrap();
+        post_transfers(&ledger, 1..200_000).unwrap();
         let (digest, audit) = (ledger.digest().unwrap(), ledger.audit().unwrap());
         assert_eq!(audit.faults, Vec::<String>::new());
         drop(ledger);
@@ -80,7 +80,7 @@ fn reopened_ledger_has_the_same_state() {
         assert_eq!(from_checkpoint, checkpoint_bytes < 1 << 30, "a checkpoint was written when due");
         assert_eq!(ledger.digest().unwrap(), digest);
         assert_eq!(ledger.audit().unwrap(), audit);
-        fill(&ledger, 1..30_000).unwrap();
+        post_transfers(&ledger, 1..30_000).unwrap();
         assert_eq!(ledger.digest().unwrap(), digest, "resending changed nothing");
     }
 }
@@ -96,7 +96,7 @@ fn clean_close_leaves_little_to_replay() {
     let ledger = Ledger::open_with(directory.path(), &options(1 << 40)).unwrap();
     ledger.create_accounts(&(1..=ACCOUNTS).map(account).collect::<Vec<_>>()).unwrap();
     // 2.6 MB of log, which triggers no checkpoint in either case.
-    fill(&ledger, 1..20_000).unwrap();
+    post_transfers(&ledger, 1..20_000).unwrap();
     let digest = ledger.digest().unwrap();
     drop(ledger);
     assert!(replayed_entry_count(directory.path(), 32 << 20) > 0);
@@ -155,10 +155,10 @@ fn payments_continue_during_an_audit() {
     let ledger = Ledger::open_with(directory.path(), &options(3 << 20)).unwrap();
     let accounts: Vec<Account> = (1..=ACCOUNTS).map(account).collect();
     ledger.create_accounts(&accounts).unwrap();
-    fill(&ledger, 1..150_000).unwrap();
+    post_transfers(&ledger, 1..150_000).unwrap();
     let before = ledger.audit().unwrap();
     std::thread::scope(|scope| {
-        let payer_thread = scope.spawn(|| fill(&ledger, 150_000..400_000));
+        let payer_thread = scope.spawn(|| post_transfers(&ledger, 150_000..400_000));
         let mut seen = before.transfers;
         while !payer_thread.is_finished() {
             let audit = ledger.audit().unwrap();
@@ -178,7 +178,7 @@ fn history_is_identical_in_memory_and_sealed() {
     let memory = Ledger::in_memory(durable.clock());
     for ledger in [&durable, &memory] {
         ledger.create_accounts(&(1..=ACCOUNTS).map(account).collect::<Vec<_>>()).unwrap();
-        fill(ledger, 1..150_000).unwrap();
+        post_transfers(ledger, 1..150_000).unwrap();
     }
     let without_timestamps =
         |transfers: Vec<Transfer>| -> Vec<TransferId> { transfers.iter().map(|t| t.id).collect() };
@@ -280,7 +280,7 @@ fn examples_run_and_are_idempotent() {
 /// The stored index is current, stale, corrupt and missing in turn.
 #[test]
 fn stored_id_index_never_changes_a_lookup() {
-    const LARGE: u128 = 270_000;
+    const LARGE_RECORD_COUNT: u128 = 270_000;
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("ids/accounts");
     let open_and_add = |existing: u128, added: u128| {
@@ -300,23 +300,23 @@ fn stored_id_index_never_changes_a_lookup() {
             );
         }
     };
-    open_and_add(0, LARGE);
+    open_and_add(0, LARGE_RECORD_COUNT);
     let first = std::fs::read(&file).unwrap();
-    open_and_add(LARGE, 5_000);
+    open_and_add(LARGE_RECORD_COUNT, 5_000);
     let second = std::fs::read(&file).unwrap();
     assert!(second != first, "a checkpoint replaces the file");
 
     std::fs::write(&file, &first).unwrap();
-    open_and_add(LARGE + 5_000, 0);
+    open_and_add(LARGE_RECORD_COUNT + 5_000, 0);
     assert!(std::fs::read(&file).unwrap() == first, "a session without a checkpoint keeps the file");
 
     // Rotating the buckets keeps the entries, but not where a lookup would find them.
     let mut corrupt = second;
     corrupt[32..].rotate_left(8_000);
     std::fs::write(&file, &corrupt).unwrap();
-    open_and_add(LARGE + 5_000, 0);
+    open_and_add(LARGE_RECORD_COUNT + 5_000, 0);
     assert!(std::fs::read(&file).unwrap() != corrupt, "a corrupt file is written again");
     std::fs::remove_file(&file).unwrap();
-    open_and_add(LARGE + 5_000, 0);
+    open_and_add(LARGE_RECORD_COUNT + 5_000, 0);
     assert!(file.exists());
 }

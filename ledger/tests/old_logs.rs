@@ -45,7 +45,7 @@ fn write_log(disk: &MemoryDisk, entries: &[(u16, Vec<u8>)]) {
         wal.append(&WalEntry { group, index, term: 0, kind: *kind, timestamp, body }).unwrap();
     }
     wal.commit().unwrap();
-    wal.commit_and_settle().unwrap();
+    wal.commit_and_mark_complete().unwrap();
 }
 
 fn encoded(command: &Command<'_>) -> (u16, Vec<u8>) {

@@ -47,11 +47,11 @@ fn transfer(id: u128) -> Transfer {
     }
 }
 
-fn paid(ledger: &Ledger) -> u128 {
+fn posted_total(ledger: &Ledger) -> u128 {
     ledger.lookup_accounts(&[AccountId::new(2)]).unwrap()[0].unwrap().credits_posted.get()
 }
 
-fn ops(listed: &[SkippedCommand]) -> Vec<&str> {
+fn operation_names(listed: &[SkippedCommand]) -> Vec<&str> {
     listed.iter().map(|listed| listed.op.as_str()).collect()
 }
 
@@ -70,9 +70,9 @@ fn failing_command_is_skipped_without_affecting_others() {
     };
     assert!(reason.contains("an injected failure"), "{reason}");
     assert!([before, after, last].iter().all(Result::is_ok), "all other commands succeed");
-    assert_eq!(paid(&ledger), 4);
+    assert_eq!(posted_total(&ledger), 4);
     let listed = ledger.skipped_commands();
-    assert_eq!(ops(&listed), ["create_transfers"]);
+    assert_eq!(operation_names(&listed), ["create_transfers"]);
 
     // A resent command never reaches the log and causes no interruption.
     assert!(matches!(ledger.create_transfers(&[transfer(FAILING_ID)]), Err(LedgerError::Unreadable(_))));
@@ -96,10 +96,10 @@ fn unlisted_failure_is_detected_during_replay() {
     drop(ledger);
     inject_assertion_failure(FAILING_ID);
     let ledger = open(&disk);
-    assert_eq!(ops(&ledger.skipped_commands()), ["create_transfers"]);
-    assert_eq!(paid(&ledger), 1);
+    assert_eq!(operation_names(&ledger.skipped_commands()), ["create_transfers"]);
+    assert_eq!(posted_total(&ledger), 1);
     drop(ledger);
-    assert_eq!(paid(&open(&disk)), 1);
+    assert_eq!(posted_total(&open(&disk)), 1);
 }
 
 #[test]
@@ -127,13 +127,13 @@ fn checkpoints_continue_after_a_failure_during_one() {
     post(&ledger, 5);
     assert!(ledger.create_transfers(&[transfer(FAILING_ID)]).is_err());
     let count = post(&ledger, 12);
-    assert_eq!(paid(&ledger), count);
+    assert_eq!(posted_total(&ledger), count);
     drop(ledger);
     let generations =
         fen_store::checkpoint::PageStore::list_generations(&disk, Path::new("checkpoint")).unwrap();
     assert!(!generations.is_empty(), "checkpoints are written");
     let ledger = open(&disk);
-    assert_eq!(paid(&ledger), count);
+    assert_eq!(posted_total(&ledger), count);
     assert_eq!(ledger.audit().unwrap().faults, Vec::<String>::new());
 }
 

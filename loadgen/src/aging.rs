@@ -29,17 +29,17 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// Memory is the mean of samples over this many days at the end of a year, which span several checkpoints.
-const SAMPLED_DAYS: u64 = 60;
+const MEMORY_SAMPLE_DAYS: u64 = 60;
 
 /// A single restart varies by a third, so the restart time is the median of this many.
-const RESTARTS_PER_YEAR: usize = 5;
+const RESTART_SAMPLES_PER_YEAR: usize = 5;
 
 /// The number of times that the old and the new ledger are restarted in turns.
-const PAIRED_RESTARTS: usize = 15;
+const RESTART_COMPARISON_ROUNDS: usize = 15;
 
 /// The days that one ledger runs before it is the other's turn. They span two checkpoints, so that little background work
 /// falls into the other's time.
-const DAYS_PER_TURN: u64 = 30;
+const DAYS_PER_COMPARISON_ROUND: u64 = 30;
 
 /// The parameters of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -99,13 +99,13 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
     let young_path = (plan.years > 2).then(|| directory.path().join("young"));
     if let Some(young_path) = &young_path {
         report.paired_throughput_ratio =
-            Some(compare_with_second_year(plan, (&mut bank, &ledger), young_path, progress)?);
+            Some(compare_old_and_new_throughput(plan, (&mut bank, &ledger), young_path, progress)?);
     }
     bank.verify(&ledger)?;
     report.problems = bank.problems;
     drop(ledger);
     if let Some(young_path) = &young_path {
-        report.paired_restart_ratio = Some(compare_restarts(plan, &path, young_path)?);
+        report.paired_restart_ratio = Some(compare_restart_times(plan, &path, young_path)?);
     }
 
     progress.step("days with a restart each year", days);
@@ -118,7 +118,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
             progress.done(1);
         }
         let mut restarts = Vec::new();
-        for _ in 0..RESTARTS_PER_YEAR {
+        for _ in 0..RESTART_SAMPLES_PER_YEAR {
             drop(ledger);
             let started = Instant::now();
             ledger = plan.open(&path)?;
@@ -126,7 +126,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
             restarts.push(started.elapsed());
         }
         restarts.sort_unstable();
-        year.restart_ms = restarts[RESTARTS_PER_YEAR / 2].as_secs_f64() * 1e3;
+        year.restart_ms = restarts[RESTART_SAMPLES_PER_YEAR / 2].as_secs_f64() * 1e3;
         for product in ledger.portfolio()?.products {
             year.open_loans += product.open.loans;
             year.closed_loans += product.closed + product.given_up.loans;
@@ -145,14 +145,14 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
 }
 
 /// Runs the old bank's next year and a new bank's second year in turns. Returns the ratio of their throughputs.
-fn compare_with_second_year(
+fn compare_old_and_new_throughput(
     plan: &AgingPlan,
     (old_bank, old_ledger): (&mut AgingBank, &Ledger),
     path: &Path,
     progress: &dyn ProgressWatch,
 ) -> LoadResult<f64> {
-    let turns = DAYS_PER_YEAR / DAYS_PER_TURN;
-    progress.step("days in turns with a new ledger", DAYS_PER_YEAR + 2 * turns * DAYS_PER_TURN);
+    let turns = DAYS_PER_YEAR / DAYS_PER_COMPARISON_ROUND;
+    progress.step("days in turns with a new ledger", DAYS_PER_YEAR + 2 * turns * DAYS_PER_COMPARISON_ROUND);
     let run_days = |bank: &mut AgingBank, ledger: &Ledger, days: u64| -> LoadResult<(u64, Duration)> {
         let started = Instant::now();
         let operations = (0..days).map(|_| bank.run_day(ledger)).sum::<LoadResult<u64>>()?;
@@ -165,8 +165,8 @@ fn compare_with_second_year(
     let mut totals = [(0, Duration::ZERO); 2];
     for _ in 0..turns {
         let turn = [
-            run_days(old_bank, old_ledger, DAYS_PER_TURN)?,
-            run_days(&mut new_bank, &new_ledger, DAYS_PER_TURN)?,
+            run_days(old_bank, old_ledger, DAYS_PER_COMPARISON_ROUND)?,
+            run_days(&mut new_bank, &new_ledger, DAYS_PER_COMPARISON_ROUND)?,
         ];
         for (total, (operations, time)) in totals.iter_mut().zip(turn) {
             *total = (total.0 + operations, total.1 + time);
@@ -179,7 +179,7 @@ fn compare_with_second_year(
 }
 
 /// Opens two closed ledgers in turns, and returns the median ratio of their times to the first response.
-fn compare_restarts(plan: &AgingPlan, old_path: &Path, new_path: &Path) -> LoadResult<f64> {
+fn compare_restart_times(plan: &AgingPlan, old_path: &Path, new_path: &Path) -> LoadResult<f64> {
     let restart_seconds = |path: &Path| -> LoadResult<f64> {
         let started = Instant::now();
         let ledger = plan.open(path)?;
@@ -187,9 +187,9 @@ fn compare_restarts(plan: &AgingPlan, old_path: &Path, new_path: &Path) -> LoadR
         Ok(started.elapsed().as_secs_f64())
     };
     let ratio = |_| Ok(ratio_or_zero(restart_seconds(old_path)?, restart_seconds(new_path)?));
-    let mut ratios = (0..PAIRED_RESTARTS).map(ratio).collect::<LoadResult<Vec<f64>>>()?;
+    let mut ratios = (0..RESTART_COMPARISON_ROUNDS).map(ratio).collect::<LoadResult<Vec<f64>>>()?;
     ratios.sort_by(f64::total_cmp);
-    Ok(ratios[PAIRED_RESTARTS / 2])
+    Ok(ratios[RESTART_COMPARISON_ROUNDS / 2])
 }
 
 fn measure_year(
@@ -202,14 +202,14 @@ fn measure_year(
     let (mut operations, mut resident_sum) = (0, 0);
     for day in 0..DAYS_PER_YEAR {
         operations += bank.run_day(ledger)?;
-        if day >= DAYS_PER_YEAR - SAMPLED_DAYS {
+        if day >= DAYS_PER_YEAR - MEMORY_SAMPLE_DAYS {
             resident_sum += read_resident_memory().current;
         }
         progress.done(1);
     }
     Ok(AgingYear {
         disbursed_loans: bank.disbursed - disbursed,
-        resident_bytes: resident_sum / SAMPLED_DAYS,
+        resident_bytes: resident_sum / MEMORY_SAMPLE_DAYS,
         per_second: ratio_or_zero(to_f64(operations), started.elapsed().as_secs_f64()),
         cpu_seconds: process_cpu().saturating_sub(cpu).as_secs_f64(),
         retired_loans: ledger.retired_loan_count()?,

@@ -2,7 +2,7 @@
 //! runs.
 //!
 //! Each run is a `fen bench` report. A replica's CPU time, memory and disk usage are fitted by least squares
-//! as a fixed cost plus a cost per shard on the node ([`CostLine`]). With a single run, or runs that all have
+//! as a fixed cost plus a cost per shard on the node ([`LinearShardCost`]). With a single run, or runs that all have
 //! the same shard count, the per-shard cost is zero. The cost of accounts and transfers is the mean over the
 //! runs, reported with the minimum and maximum to show the spread.
 //!
@@ -19,7 +19,7 @@ use serde::Serialize;
 
 /// A linear cost: a fixed part plus a part per shard.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize)]
-pub struct CostLine {
+pub struct LinearShardCost {
     /// The fixed cost, at zero shards.
     pub base: f64,
     /// The additional cost per shard.
@@ -28,7 +28,7 @@ pub struct CostLine {
     pub farthest: f64,
 }
 
-impl CostLine {
+impl LinearShardCost {
     /// Returns the cost at the given number of shards.
     pub fn cost_at_shards(&self, shards: f64) -> f64 {
         self.each_shard.mul_add(shards, self.base)
@@ -61,7 +61,7 @@ impl CostLine {
 
 /// A metric that does not depend on the shard count.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize)]
-pub struct Mean {
+pub struct MeanMetric {
     /// The mean over all runs.
     pub mean: f64,
     /// The minimum.
@@ -70,7 +70,7 @@ pub struct Mean {
     pub most: f64,
 }
 
-impl Mean {
+impl MeanMetric {
     fn from_values(values: impl Iterator<Item = f64>) -> Self {
         let values: Vec<f64> = values.filter(|value| *value > 0.0).collect();
         let mean = ratio_or_zero(values.iter().sum(), to_f64(values.len() as u64));
@@ -101,26 +101,26 @@ pub struct Capacity {
     /// The mean fraction of cross-shard transfers in the runs, whose cost the figures below include.
     pub cross_shard_share: f64,
     /// CPU time per transfer.
-    pub cpu_per_transfer: CostLine,
+    pub cpu_per_transfer: LinearShardCost,
     /// A node's memory usage under load, excluding accounts: the program, queues, filters and in-flight
     /// batches.
-    pub memory_of_node: CostLine,
+    pub memory_of_node: LinearShardCost,
     /// A node's disk usage that does not grow with history: the log, the cluster directory and the
     /// checkpoint.
-    pub disk_of_node: CostLine,
+    pub disk_of_node: LinearShardCost,
     /// Memory per account.
-    pub memory_per_account: Mean,
+    pub memory_per_account: MeanMetric,
     /// Disk usage per retained transfer: the journal, the id index and lookups.
-    pub disk_per_transfer: Mean,
+    pub disk_per_transfer: MeanMetric,
     /// The fraction of that which is in the journal, and can move to object storage. The id index stays on the node but
     /// is included, because it is negligible for ascending ids.
     pub journal_share: f64,
     /// Network traffic per transfer, from the client and between all replicas. Zero if it was not measured.
-    pub network_per_transfer: Mean,
+    pub network_per_transfer: MeanMetric,
 }
 
 /// Subdirectories of a data directory whose space is reused, so that they do not grow with history.
-const RECYCLED_DIRS: [&str; 4] = ["log", "directory", "incoming", "checkpoint"];
+const BOUNDED_SIZE_SUBDIRS: [&str; 4] = ["log", "directory", "incoming", "checkpoint"];
 
 /// The per-replica measurements of one run.
 struct ReplicaSample {
@@ -145,7 +145,8 @@ impl ReplicaSample {
         let accounts = report.rss_bytes_per_account * to_f64(report.accounts);
         let disk = |is_recycled: bool| {
             let parts = report.disk_parts.iter();
-            let parts = parts.filter(|(name, _)| RECYCLED_DIRS.contains(&name.as_str()) == is_recycled);
+            let parts =
+                parts.filter(|(name, _)| BOUNDED_SIZE_SUBDIRS.contains(&name.as_str()) == is_recycled);
             to_f64(parts.map(|(_, bytes)| bytes).sum()) / replicas
         };
         let journal_bytes = report.disk_parts.get("journal").copied().unwrap_or(0);
@@ -189,7 +190,7 @@ impl Capacity {
         let line = |metric: fn(&ReplicaSample) -> f64| {
             let points: Vec<(f64, f64)> =
                 samples.iter().map(|sample| (sample.shards, metric(sample))).collect();
-            CostLine::fit(&points)
+            LinearShardCost::fit(&points)
         };
         let shards = reports.iter().map(|report| report.shards);
         let accounts = reports.iter().map(|report| report.accounts);
@@ -203,10 +204,12 @@ impl Capacity {
             cpu_per_transfer: line(|sample| sample.cpu_per_transfer),
             memory_of_node: line(|sample| sample.memory),
             disk_of_node: line(|sample| sample.recycled_disk),
-            memory_per_account: Mean::from_values(reports.iter().map(|report| report.rss_bytes_per_account)),
-            disk_per_transfer: Mean::from_values(samples.iter().map(|sample| sample.disk_per_transfer)),
-            journal_share: Mean::from_values(samples.iter().map(|sample| sample.journal_share)).mean,
-            network_per_transfer: Mean::from_values(
+            memory_per_account: MeanMetric::from_values(
+                reports.iter().map(|report| report.rss_bytes_per_account),
+            ),
+            disk_per_transfer: MeanMetric::from_values(samples.iter().map(|sample| sample.disk_per_transfer)),
+            journal_share: MeanMetric::from_values(samples.iter().map(|sample| sample.journal_share)).mean,
+            network_per_transfer: MeanMetric::from_values(
                 reports.iter().filter_map(|report| report.network_bytes_per_record),
             ),
         })
@@ -220,7 +223,7 @@ pub(crate) mod tests {
 
     #[test]
     fn fitted_slope_and_intercept_are_not_negative() {
-        let decreasing = CostLine::fit(&[(1.0, 3.0), (2.0, 1.0)]);
+        let decreasing = LinearShardCost::fit(&[(1.0, 3.0), (2.0, 1.0)]);
         let near = |one: f64, other: f64| (one - other).abs() < 1e-9;
         assert!(
             near(decreasing.base, 2.0) && near(decreasing.each_shard, 0.0),
@@ -228,7 +231,7 @@ pub(crate) mod tests {
         );
         // The line through 1 and 4 has intercept -2. The best fit through the origin has slope (1 x 1 + 2
         // x 4) / (1 + 4) = 1.8 per shard.
-        let steep = CostLine::fit(&[(1.0, 1.0), (2.0, 4.0)]);
+        let steep = LinearShardCost::fit(&[(1.0, 1.0), (2.0, 4.0)]);
         assert!(near(steep.base, 0.0) && near(steep.each_shard, 1.8), "{steep:?}");
     }
 

@@ -42,7 +42,7 @@ const NODE_COUNT: u16 = 3;
 /// Time limit for the cluster to respond again or for its replicas to converge on one log position.
 const RECOVERY_TIMEOUT: Duration = Duration::from_mins(1);
 /// Number of responses to wait for before injecting a fault and again after healing it.
-const RESPONSES_PER_PHASE: u64 = 300;
+const RESPONSES_AROUND_EACH_FAULT: u64 = 300;
 /// The interval at which conditions are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -246,7 +246,7 @@ impl ChaosRunner {
         let load_result = std::thread::scope(|scope| {
             let load_thread = scope.spawn(|| drive_load(&cluster, &load, &monitor));
             let injected = monitor
-                .wait_for_responses(RESPONSES_PER_PHASE)
+                .wait_for_responses(RESPONSES_AROUND_EACH_FAULT)
                 .and_then(|()| {
                     monitor.longest_us.store(0, Ordering::Relaxed);
                     let shard = 1 + u32::try_from(self.rng.next_below(u64::from(self.shards))).unwrap_or(0);
@@ -254,7 +254,7 @@ impl ChaosRunner {
                     FaultInjector { processes, sandbox: self.sandbox.as_ref(), cluster: &cluster, rng }
                         .inject_and_heal(fault_kind, shard)
                 })
-                .and_then(|()| monitor.wait_for_responses(RESPONSES_PER_PHASE));
+                .and_then(|()| monitor.wait_for_responses(RESPONSES_AROUND_EACH_FAULT));
             stop.store(true, Ordering::Relaxed);
             let load_result =
                 load_thread.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()))?;

@@ -10,7 +10,7 @@ const MARGIN_TOP: f64 = 12.0;
 
 /// A time series with a fixed step.
 #[derive(Clone, Debug)]
-pub struct ChartLine<'a> {
+pub struct TimeSeriesChart<'a> {
     /// The title, used as the label for screen readers.
     pub title: &'a str,
     /// The unit of the values.
@@ -68,7 +68,7 @@ fn draw_grid_lines(svg: &mut String, top: f64, unit: &str) {
 }
 
 /// Draws a line chart with the area below it filled.
-pub fn render_line_chart(chart: &ChartLine<'_>) -> String {
+pub fn render_line_chart(chart: &TimeSeriesChart<'_>) -> String {
     let largest = chart.values.iter().copied().fold(0.0, f64::max);
     let top = round_axis_max(largest);
     let mut svg = svg_header(chart.title);
@@ -166,7 +166,7 @@ mod tests {
     #[test]
     fn empty_series_renders_an_empty_chart() {
         assert!(
-            render_line_chart(&ChartLine { title: "nothing", unit: "/s", values: &[], step: 0.1 })
+            render_line_chart(&TimeSeriesChart { title: "nothing", unit: "/s", values: &[], step: 0.1 })
                 .ends_with("</svg>\n")
         );
         assert!(bar_chart("nothing", "ms", &[]).contains("<title>nothing</title>"));

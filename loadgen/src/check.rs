@@ -13,12 +13,12 @@ use crate::workload::{GeneratedTransfer, TransferKind, Workload};
 use fen_ledger::{Account, AccountId, Amount};
 
 /// Maximum number of mismatches reported individually.
-const ERRORS_MAX: usize = 20;
+const REPORTED_MISMATCHES_MAX: usize = 20;
 
 /// Truncates the list of mismatches and appends the number omitted.
 pub(crate) fn truncate_errors(mut errors: Vec<String>) -> Vec<String> {
-    let more = errors.len().saturating_sub(ERRORS_MAX);
-    errors.truncate(ERRORS_MAX);
+    let more = errors.len().saturating_sub(REPORTED_MISMATCHES_MAX);
+    errors.truncate(REPORTED_MISMATCHES_MAX);
     if more > 0 {
         errors.push(format!("and {more} more"));
     }
@@ -70,7 +70,7 @@ impl ExpectedLedger {
 
     /// Allows the ledger to be shared with other clients, so that it may hold more transfers than expected.
     #[must_use]
-    pub fn in_shared_ledger(self) -> Self {
+    pub fn allow_other_clients_transfers(self) -> Self {
         Self { is_shared: true, ..self }
     }
 
@@ -240,7 +240,7 @@ mod tests {
         }
         expected.add_batch(0, &RejectionCounts::default());
         assert!(!expected.find_mismatches(&ledger).unwrap().is_empty());
-        let mut expected = expected.in_shared_ledger();
+        let mut expected = expected.allow_other_clients_transfers();
         assert_eq!(expected.find_mismatches(&ledger).unwrap(), Vec::<String>::new());
         expected.add_batch(1, &RejectionCounts::default());
         assert!(

@@ -50,27 +50,30 @@ fn metric_extractors() -> [(&'static str, MetricFn); 15] {
         ("max ms", |report| report.latency_ms.map(|latency| latency.max)),
         ("CPU us per event", cpu_us_per_event),
         ("client CPU us per event", client_cpu_us_per_event),
-        ("disk bytes per event", |report| above_zero(report.disk_bytes_per_record)),
+        ("disk bytes per event", |report| some_if_positive(report.disk_bytes_per_record)),
         ("written bytes per event", |report| report.written_bytes_per_record),
         ("network bytes per event", |report| report.network_bytes_per_record),
-        ("memory MiB", |report| above_zero(crate::measure::to_f64(report.rss_bytes) / 1_048_576.0)),
-        ("memory bytes per account", |report| above_zero(report.rss_bytes_per_account)),
+        ("memory MiB", |report| some_if_positive(crate::measure::to_f64(report.rss_bytes) / 1_048_576.0)),
+        ("memory bytes per account", |report| some_if_positive(report.rss_bytes_per_account)),
         ("gap ms", |report| report.gap_ms),
         ("ready ms", |report| report.ready_ms),
         ("day-end ms", |report| report.day_end.map(|days| days.median_ms)),
     ]
 }
 
-fn above_zero(value: f64) -> Option<f64> {
+fn some_if_positive(value: f64) -> Option<f64> {
     (value > 0.0).then_some(value)
 }
 
 fn cpu_us_per_event(report: &RunReport) -> Option<f64> {
-    above_zero(crate::measure::ratio_or_zero(report.cpu_seconds * 1e6, crate::measure::to_f64(report.done)))
+    some_if_positive(crate::measure::ratio_or_zero(
+        report.cpu_seconds * 1e6,
+        crate::measure::to_f64(report.done),
+    ))
 }
 
 fn client_cpu_us_per_event(report: &RunReport) -> Option<f64> {
-    above_zero(crate::measure::ratio_or_zero(
+    some_if_positive(crate::measure::ratio_or_zero(
         report.cpu_client_seconds * 1e6,
         crate::measure::to_f64(report.done),
     ))

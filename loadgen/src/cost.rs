@@ -9,7 +9,7 @@
 //! All other layers of a bank's IT are deliberately excluded. They are listed with the result, so that it is
 //! not mistaken for the total cost.
 
-use crate::capacity::{Capacity, CostLine};
+use crate::capacity::{Capacity, LinearShardCost};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::ratio_or_zero;
 use crate::report::RunReport;
@@ -37,7 +37,7 @@ pub struct Prices {
     /// The date of the prices.
     pub date: String,
     /// The price and size of a node.
-    pub node: Node,
+    pub node: NodePriceAndSize,
     /// The price of disk beyond that of the nodes, in yuan per gigabyte (10^9 bytes) per month.
     pub disk_yuan_per_gigabyte_month: f64,
     /// The price of object storage in the same unit, if it differs.
@@ -54,7 +54,7 @@ pub struct Prices {
 /// A node's price and size.
 #[derive(Clone, PartialEq, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-pub struct Node {
+pub struct NodePriceAndSize {
     /// The name of the node type.
     pub name: String,
     /// The all-inclusive price per year.
@@ -105,7 +105,7 @@ pub struct Usage {
 }
 
 /// A cross-shard transfer is sent to, and stored on, two shards.
-const CROSS_SHARD_RECORDS: f64 = 2.0;
+const RECORDS_PER_CROSS_SHARD_TRANSFER: f64 = 2.0;
 
 impl Usage {
     /// Returns the multiplier from the runs' cross-shard share to the assumed one, for a resource of which a
@@ -127,7 +127,8 @@ impl Usage {
 
     /// Returns the disk bytes of an average transfer, per replica.
     pub(crate) fn disk_per_transfer(&self, capacity: &Capacity) -> f64 {
-        capacity.disk_per_transfer.mean * self.cross_shard_multiplier(capacity, CROSS_SHARD_RECORDS)
+        capacity.disk_per_transfer.mean
+            * self.cross_shard_multiplier(capacity, RECORDS_PER_CROSS_SHARD_TRANSFER)
     }
 }
 
@@ -192,7 +193,7 @@ const DEFAULT_NETWORK_BYTES_PER_TRANSFER: f64 = 130.0;
 
 /// The resources that an account needs on each replica besides its record and its transfers, such as for loans.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize)]
-pub struct AccountLoad {
+pub struct ExtraAccountResources {
     /// Memory, which does not grow with time.
     pub memory_bytes: f64,
     /// CPU time per year.
@@ -203,11 +204,11 @@ pub struct AccountLoad {
 
 /// Calculates the cost.
 pub fn calculate_cost(capacity: &Capacity, prices: &Prices) -> Cost {
-    calculate_cost_with_load(capacity, prices, &AccountLoad::default())
+    calculate_cost_with_load(capacity, prices, &ExtraAccountResources::default())
 }
 
 /// Calculates the cost of accounts that each have an additional load.
-pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &AccountLoad) -> Cost {
+pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &ExtraAccountResources) -> Cost {
     let (usage, node) = (&prices.usage, &prices.node);
     let mean_per_second = usage.accounts * usage.transfers_per_account_day / SECONDS_PER_DAY;
     let peak_per_second = mean_per_second * usage.peak_over_mean;
@@ -239,7 +240,7 @@ pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &Acc
         measured if measured > 0.0 => measured,
         _ => DEFAULT_NETWORK_BYTES_PER_TRANSFER * (usage.replicas - 1.0).max(0.0),
     };
-    let cross_shard = usage.cross_shard_multiplier(capacity, CROSS_SHARD_RECORDS);
+    let cross_shard = usage.cross_shard_multiplier(capacity, RECORDS_PER_CROSS_SHARD_TRANSFER);
     let network_gigabytes = transfers_per_year * bytes_per_transfer * cross_shard / 1e9;
     let per_account = |yuan: f64| ratio_or_zero(yuan, usage.accounts);
     let nodes_yuan = per_account(nodes * node.yuan_per_year);
@@ -267,7 +268,7 @@ pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &Acc
 
 /// The node count and limiting resource for a bank of a given size.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize)]
-pub struct BankScale {
+pub struct CostAtBankSize {
     /// The number of accounts.
     pub accounts: f64,
     /// The number of nodes, including all replicas.
@@ -285,7 +286,7 @@ pub struct BankScale {
 }
 
 /// Calculates the same bank at 10 million, 100 million and one billion accounts.
-pub fn costs_by_bank_size(capacity: &Capacity, prices: &Prices) -> Vec<BankScale> {
+pub fn costs_by_bank_size(capacity: &Capacity, prices: &Prices) -> Vec<CostAtBankSize> {
     let scale_for = |accounts: f64| {
         let usage = Usage { accounts, ..prices.usage.clone() };
         let cost = calculate_cost(capacity, &Prices { usage, ..prices.clone() });
@@ -298,7 +299,7 @@ pub fn costs_by_bank_size(capacity: &Capacity, prices: &Prices) -> Vec<BankScale
             .into_iter()
             .max_by(|one, other| one.1.total_cmp(&other.1))
             .unwrap_or(("nothing", 0.0));
-        BankScale {
+        CostAtBankSize {
             accounts,
             nodes: cost.nodes,
             nodes_per_million: ratio_or_zero(cost.nodes, accounts / 1e6),
@@ -313,7 +314,7 @@ pub fn costs_by_bank_size(capacity: &Capacity, prices: &Prices) -> Vec<BankScale
 
 /// A model input and the result of doubling it.
 #[derive(Clone, PartialEq, Debug, Serialize)]
-pub struct Assumption {
+pub struct InputSensitivity {
     /// The name of the input.
     pub name: &'static str,
     /// Its value.
@@ -325,12 +326,12 @@ pub struct Assumption {
 /// A function that doubles one input.
 type DoubleInputFn = fn(&mut Capacity, &mut Prices);
 
-fn doubled_line(line: CostLine) -> CostLine {
-    CostLine { base: line.base * 2.0, each_shard: line.each_shard * 2.0, ..line }
+fn double_linear_cost(line: LinearShardCost) -> LinearShardCost {
+    LinearShardCost { base: line.base * 2.0, each_shard: line.each_shard * 2.0, ..line }
 }
 
 /// Returns every input with its effect on the result.
-pub fn input_sensitivities(capacity: &Capacity, prices: &Prices) -> Vec<Assumption> {
+pub fn input_sensitivities(capacity: &Capacity, prices: &Prices) -> Vec<InputSensitivity> {
     let usage = &prices.usage;
     let cpu = capacity.cpu_per_transfer.cost_at_shards(usage.shards_per_node) * 1e6;
     let mut all: Vec<(&'static str, f64, DoubleInputFn)> = vec![
@@ -341,7 +342,7 @@ pub fn input_sensitivities(capacity: &Capacity, prices: &Prices) -> Vec<Assumpti
             m.disk_per_transfer = m.disk_per_transfer.scaled(2.0);
         }),
         ("measured: CPU microseconds per transfer and replica", cpu, |m, _| {
-            m.cpu_per_transfer = doubled_line(m.cpu_per_transfer);
+            m.cpu_per_transfer = double_linear_cost(m.cpu_per_transfer);
         }),
         ("price: node, yuan per year", prices.node.yuan_per_year, |_, p| p.node.yuan_per_year *= 2.0),
         ("price: disk, yuan per gigabyte and month", prices.disk_yuan_per_gigabyte_month, |_, p| {
@@ -393,7 +394,11 @@ pub fn input_sensitivities(capacity: &Capacity, prices: &Prices) -> Vec<Assumpti
         .map(|(name, value, double)| {
             let (mut capacity, mut prices) = (capacity.clone(), prices.clone());
             double(&mut capacity, &mut prices);
-            Assumption { name, value, doubled: calculate_cost(&capacity, &prices).yuan_per_account_year }
+            InputSensitivity {
+                name,
+                value,
+                doubled: calculate_cost(&capacity, &prices).yuan_per_account_year,
+            }
         })
         .collect()
 }
@@ -460,10 +465,10 @@ pub(crate) fn read_last_line<T: serde::de::DeserializeOwned>(path: &Path, comman
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::capacity::Mean;
+    use crate::capacity::MeanMetric;
 
     fn sample_prices() -> Prices {
-        let node = Node {
+        let node = NodePriceAndSize {
             name: "a node".to_owned(),
             yuan_per_year: 10_000.0,
             processors: 16.0,
@@ -494,13 +499,13 @@ mod tests {
             shards: (1, 1),
             accounts: (1, 1),
             cross_shard_share: 0.0,
-            cpu_per_transfer: CostLine { base: 1e-6, ..CostLine::default() },
-            memory_of_node: CostLine::default(),
-            disk_of_node: CostLine::default(),
-            memory_per_account: Mean { mean: 128.0, ..Mean::default() },
-            disk_per_transfer: Mean { mean: 100.0, ..Mean::default() },
+            cpu_per_transfer: LinearShardCost { base: 1e-6, ..LinearShardCost::default() },
+            memory_of_node: LinearShardCost::default(),
+            disk_of_node: LinearShardCost::default(),
+            memory_per_account: MeanMetric { mean: 128.0, ..MeanMetric::default() },
+            disk_per_transfer: MeanMetric { mean: 100.0, ..MeanMetric::default() },
             journal_share: 0.8,
-            network_per_transfer: Mean::default(),
+            network_per_transfer: MeanMetric::default(),
         }
     }
 
@@ -527,7 +532,7 @@ mod tests {
 
     /// Five years are 5,475 transfers an account. Of 100 bytes each, 80 move to the bucket after 1,095 transfers.
     #[test]
-    fn old_history_is_charged_once_at_the_object_price() {
+    fn archived_history_is_charged_once_at_the_object_storage_price() {
         let mut prices = Prices { object_yuan_per_gigabyte_month: Some(0.25), ..sample_prices() };
         prices.usage.local_history_years = Some(1.0);
         let cost = calculate_cost(&sample_capacity(), &prices);
@@ -556,7 +561,7 @@ mod tests {
     fn bottleneck_resource_is_reported() {
         let scales = costs_by_bank_size(&sample_capacity(), &sample_prices());
         assert!(scales.iter().all(|scale| scale.first == "memory" && scale.nodes >= scale.nodes_for_first));
-        let disk = Node { disk_gigabytes: 100.0, ..sample_prices().node };
+        let disk = NodePriceAndSize { disk_gigabytes: 100.0, ..sample_prices().node };
         let scales = super::costs_by_bank_size(&sample_capacity(), &Prices { node: disk, ..sample_prices() });
         assert!(scales.iter().all(|scale| scale.first == "disk"), "{scales:?}");
     }

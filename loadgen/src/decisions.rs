@@ -27,10 +27,10 @@ const MODEL_TREE_COUNT: u64 = 300;
 
 /// Number of distinct applicant profiles. Large enough that the CPU cannot learn to predict the paths through
 /// the trees.
-const PROFILE_COUNT: u64 = 256;
+const APPLICANT_PROFILE_COUNT: u64 = 256;
 
 /// Maximum number of loans per lookup.
-const LOANS_MAX: usize = 256;
+const LOANS_PER_LOOKUP_MAX: usize = 256;
 
 const CREDIT_POLICY_TEXT: &str = r#"
 name = "a load of decisions"
@@ -70,7 +70,7 @@ impl ApplicationGenerator {
             }
             json
         };
-        Self { seed, base, accounts, profiles: (0..PROFILE_COUNT).map(profile).collect() }
+        Self { seed, base, accounts, profiles: (0..APPLICANT_PROFILE_COUNT).map(profile).collect() }
     }
 
     /// Builds the decider from the policy and its model.
@@ -113,7 +113,7 @@ impl ApplicationGenerator {
 
     /// Returns a case as the JSON line that a lender's system would send.
     pub fn application_json_line(&self, case: u64) -> String {
-        let profile = usize::try_from(case % PROFILE_COUNT).unwrap_or_default();
+        let profile = usize::try_from(case % APPLICANT_PROFILE_COUNT).unwrap_or_default();
         format!(
             "{{\"id\": \"{}\", \"account\": \"{}\", \"amount\": \"{}\", \"features\": {{{}}}}}",
             self.id(case),
@@ -135,7 +135,7 @@ impl ApplicationGenerator {
     ) -> LoadResult<Vec<String>> {
         let cases: Vec<u64> = cases.collect();
         let mut mismatches = Vec::new();
-        for chunk in cases.chunks(LOANS_MAX) {
+        for chunk in cases.chunks(LOANS_PER_LOOKUP_MAX) {
             let ids =
                 chunk.iter().map(|case| CreditApplication::derive_id(&self.id(*case), "loan")).collect();
             for (case, found) in chunk.iter().zip(target.connection().run_report(report_query::Loans(ids))?) {

@@ -181,7 +181,7 @@ impl Deployment {
     }
 
     /// Returns whether the client's CPU and memory usage are separate from the ledger's.
-    pub fn has_separate_client(&self) -> bool {
+    pub fn is_client_a_separate_process(&self) -> bool {
         matches!(self, Self::Nodes { .. })
     }
 
@@ -189,7 +189,7 @@ impl Deployment {
     ///
     /// # Errors
     /// Returns [`LoadError::Parameter`], whose message gives the remedy.
-    pub fn check_unused(&self, plan: &BenchmarkPlan) -> LoadResult<()> {
+    pub fn reject_if_seed_already_used(&self, plan: &BenchmarkPlan) -> LoadResult<()> {
         let Self::External { cluster, .. } = self else { return Ok(()) };
         let first = account_id(plan.account_number_offset());
         match cluster.accounts(&[first])?.first() {

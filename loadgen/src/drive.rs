@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 
 /// Maximum number of client threads. Additional clients share threads, so that the machine under test wakes
 /// one thread for several responses rather than one thread for each.
-const THREADS_MAX: u32 = 4;
+const CLIENT_THREADS_MAX: u32 = 4;
 
 /// The configuration of a load: what to send and how.
 #[derive(Clone, Copy)]
@@ -131,16 +131,19 @@ pub(crate) fn open_account_batches(
     for accounts in batches {
         in_flight.push_back(target.submit(Body::Accounts(accounts))?);
         if in_flight.len() > 4 {
-            await_opened(in_flight.pop_front(), progress)?;
+            await_account_creation(in_flight.pop_front(), progress)?;
         }
     }
     while let Some(pending) = in_flight.pop_front() {
-        await_opened(Some(pending), progress)?;
+        await_account_creation(Some(pending), progress)?;
     }
     Ok(())
 }
 
-fn await_opened(pending: Option<PendingTargetReply>, progress: &dyn ProgressWatch) -> LoadResult<()> {
+fn await_account_creation(
+    pending: Option<PendingTargetReply>,
+    progress: &dyn ProgressWatch,
+) -> LoadResult<()> {
     let Some(pending) = pending else { return Ok(()) };
     let Reply::Accounts(outcomes) = pending.wait()? else {
         return Err(LoadError::Accounts("unexpected response type for an account batch".to_owned()));
@@ -173,7 +176,7 @@ pub fn drive_load(
         &LoadDriver { target, load, progress, next: AtomicU64::new(load.first), start: Instant::now() };
     let mut total = DriveResult::default();
     std::thread::scope(|scope| {
-        let count = load.clients.min(THREADS_MAX);
+        let count = load.clients.min(CLIENT_THREADS_MAX);
         let threads: Vec<_> = (0..count)
             .map(|thread| (0..load.clients).filter(|client| client % count == thread).collect::<Vec<_>>())
             .map(|clients| scope.spawn(move || drive.run_clients(&clients)))
@@ -219,7 +222,7 @@ struct PendingBatch {
 impl LoadDriver<'_> {
     /// Claims the next command number. The thread that claims a number must send it, so that there are no
     /// gaps.
-    fn claim_next(&self) -> Option<u64> {
+    fn claim_next_batch_number(&self) -> Option<u64> {
         let is_past_deadline = self.load.duration_max.is_some_and(|max| self.start.elapsed() >= max);
         if is_past_deadline || self.load.stop.is_some_and(|stop| stop.load(Ordering::Relaxed)) {
             return None;
@@ -232,24 +235,24 @@ impl LoadDriver<'_> {
     fn run_clients(&self, clients: &[u32]) -> LoadResult<DriveResult> {
         let mut result = DriveResult::default();
         match self.load.rate {
-            None => self.closed_loop(clients, &mut result)?,
+            None => self.run_closed_loop(clients, &mut result)?,
             Some(rate) => self.open_loop_at_rate(clients, rate.max(1), &mut result)?,
         }
         result.client_cpu = thread_cpu();
         Ok(result)
     }
 
-    fn closed_loop(&self, clients: &[u32], result: &mut DriveResult) -> LoadResult<()> {
+    fn run_closed_loop(&self, clients: &[u32], result: &mut DriveResult) -> LoadResult<()> {
         let mut in_flight: VecDeque<PendingBatch> = VecDeque::new();
         // One entry for each command that a client may still send.
         let mut ready: VecDeque<u32> = (0..self.load.in_flight).flat_map(|_| clients).copied().collect();
         loop {
             while let Some(client) = ready.pop_front()
-                && let Some(batch) = self.claim_next()
+                && let Some(batch) = self.claim_next_batch_number()
             {
                 let body = self.load.stream.body(batch);
                 let started = Instant::now();
-                let pending = self.target.submit_as(client, body)?;
+                let pending = self.target.submit_for_client(client, body)?;
                 in_flight.push_back(PendingBatch { client, batch, started, pending });
             }
             let Some(PendingBatch { client, batch, started, pending }) = in_flight.pop_front() else {
@@ -263,8 +266,9 @@ impl LoadDriver<'_> {
     fn open_loop_at_rate(&self, clients: &[u32], rate: u64, result: &mut DriveResult) -> LoadResult<()> {
         let mut in_flight: VecDeque<PendingBatch> = VecDeque::new();
         for &client in clients.iter().cycle() {
-            let Some(batch) = self.claim_next() else { break };
-            let started = self.start + scheduled_offset((batch - self.load.first) / self.load.stride, rate);
+            let Some(batch) = self.claim_next_batch_number() else { break };
+            let started =
+                self.start + scheduled_send_offset((batch - self.load.first) / self.load.stride, rate);
             while let Some(first) = in_flight.front()
                 && let Some(reply) = first.pending.wait_until(started)?
             {
@@ -272,7 +276,7 @@ impl LoadDriver<'_> {
                 in_flight.pop_front();
             }
             std::thread::sleep(started.saturating_duration_since(Instant::now()));
-            let pending = self.target.submit_as(client, self.load.stream.body(batch))?;
+            let pending = self.target.submit_for_client(client, self.load.stream.body(batch))?;
             in_flight.push_back(PendingBatch { client, batch, started, pending });
         }
         for PendingBatch { batch, started, pending, .. } in in_flight {
@@ -326,7 +330,7 @@ impl LoadDriver<'_> {
 }
 
 /// Returns the offset from the start at which the command with the given index is scheduled.
-pub(crate) fn scheduled_offset(index: u64, rate: u64) -> Duration {
+pub(crate) fn scheduled_send_offset(index: u64, rate: u64) -> Duration {
     let nanoseconds = u128::from(index) * 1_000_000_000 / u128::from(rate);
     Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX))
 }

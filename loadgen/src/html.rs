@@ -1,10 +1,10 @@
 //! Renders a report as a single self-contained HTML file.
 
-use crate::charts::{ChartLine, bar_chart, render_line_chart};
+use crate::charts::{TimeSeriesChart, bar_chart, render_line_chart};
 use crate::compare;
 use crate::measure::to_f64;
 use crate::report::{RunReport, format_thousands, rate_unit, summary_rows, verification_summary};
-use crate::timing::{Latency, SLICE_DURATION, micros_to_millis};
+use crate::timing::{Latency, TIME_SERIES_INTERVAL, micros_to_millis};
 use std::fmt::Write as _;
 
 const STYLESHEET: &str = "
@@ -87,7 +87,8 @@ pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
     for (label, report) in [("first", first), ("second", second)] {
         let series: Vec<f64> = report.per_second_series.iter().map(|done| to_f64(*done)).collect();
         let title = format!("Throughput per second, {label}");
-        let chart = render_line_chart(&ChartLine { title: &title, unit: "/s", values: &series, step: 1.0 });
+        let chart =
+            render_line_chart(&TimeSeriesChart { title: &title, unit: "/s", values: &series, step: 1.0 });
         let _infallible = writeln!(page, "<h2>{title}</h2>\n{chart}");
     }
     page + "</body></html>\n"
@@ -118,19 +119,19 @@ fn render_summary(report: &RunReport) -> String {
 }
 
 fn time_series_charts(report: &RunReport) -> String {
-    let step = SLICE_DURATION.as_secs_f64();
+    let step = TIME_SERIES_INTERVAL.as_secs_f64();
     // Drop the last slice: it is usually partial, so its rate would be misleading.
     let complete_slices = &report.slices[..report.slices.len().saturating_sub(1).max(1)];
     let rates: Vec<f64> = complete_slices.iter().map(|slice| to_f64(slice.done) / step).collect();
     let max_latencies: Vec<f64> =
         complete_slices.iter().map(|slice| micros_to_millis(slice.latency_max)).collect();
-    let rate = render_line_chart(&ChartLine {
+    let rate = render_line_chart(&TimeSeriesChart {
         title: "Transfers per second over time",
         unit: "/s",
         values: &rates,
         step,
     });
-    let tail = render_line_chart(&ChartLine {
+    let tail = render_line_chart(&TimeSeriesChart {
         title: "Maximum latency over time",
         unit: "ms",
         values: &max_latencies,
@@ -180,16 +181,16 @@ fn latency_chart(title: &str, latency: &Latency) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::timing::Slice;
+    use crate::timing::TimeSeriesPoint;
 
     #[test]
-    fn page_is_self_contained() {
+    fn html_report_needs_no_external_resources() {
         let report = RunReport {
             scenario: "a<b".to_owned(),
             verified: true,
             per_second: Some(1_000_000),
             latency_ms: Some(Latency::default()),
-            slices: vec![Slice { done: 100, latency_max: 5 }; 20],
+            slices: vec![TimeSeriesPoint { done: 100, latency_max: 5 }; 20],
             ..RunReport::default()
         };
         let page = render_report_page(&report);
@@ -202,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn two_reports_share_a_page() {
+    fn comparison_page_shows_both_reports() {
         let first =
             RunReport { scenario: "transfers".to_owned(), per_second: Some(100), ..RunReport::default() };
         let second = RunReport { per_second: Some(150), accounts: 7, ..first.clone() };
@@ -211,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_check_shows_no_rate() {
+    fn failed_verification_hides_the_throughput() {
         let report = RunReport { faults: vec!["account 7 is short".to_owned()], ..RunReport::default() };
         let page = render_report_page(&report);
         assert!(page.contains("account 7 is short") && !page.contains("transfers/s"));

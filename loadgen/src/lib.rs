@@ -53,25 +53,25 @@ pub use report::RunReport;
 use std::process::Command;
 use std::sync::OnceLock;
 
-static COMMIT: OnceLock<String> = OnceLock::new();
-static PROFILE: OnceLock<String> = OnceLock::new();
+static BUILD_COMMIT: OnceLock<String> = OnceLock::new();
+static BUILD_PROFILE: OnceLock<String> = OnceLock::new();
 
 /// Sets the commit and build profile shown in reports. The binary calls this before the first report: if the
 /// library embedded the commit, it and all its dependents would be recompiled on every commit.
 pub fn set_build_info(commit: &str, profile: &str) {
-    COMMIT.get_or_init(|| commit.to_owned());
-    PROFILE.get_or_init(|| profile.to_owned());
+    BUILD_COMMIT.get_or_init(|| commit.to_owned());
+    BUILD_PROFILE.get_or_init(|| profile.to_owned());
 }
 
 /// Returns the build type: the Cargo profile, if the binary has set it.
 pub fn build_profile() -> &'static str {
-    PROFILE.get_or_init(|| if cfg!(debug_assertions) { "debug" } else { "release" }.to_owned())
+    BUILD_PROFILE.get_or_init(|| if cfg!(debug_assertions) { "debug" } else { "release" }.to_owned())
 }
 
 /// Returns the commit that this program was built from. If it was not set, falls back to the commit of the
 /// current checkout, in which benchmarks run, and then to `unknown`.
 pub fn commit() -> &'static str {
-    COMMIT.get_or_init(|| {
+    BUILD_COMMIT.get_or_init(|| {
         let git_result = Command::new("git").args(["rev-parse", "--short=12", "HEAD"]).output();
         let git_output = git_result.ok().filter(|output| output.status.success());
         let commit = git_output.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned());

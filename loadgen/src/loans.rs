@@ -26,7 +26,7 @@ const FIRST_PERIOD_DAYS: u64 = 31;
 
 /// Number of days over which disbursements are spread. The same number of loans then falls due on each of as
 /// many days.
-pub const DUE_DAYS: u64 = 30;
+pub const DISBURSEMENT_SPREAD_DAYS: u64 = 30;
 
 /// The deposit account's code in the chart of accounts.
 const DEPOSIT_ACCOUNT_CODE: Code = Code::new(2);
@@ -110,12 +110,12 @@ impl Borrowers {
 
     /// Returns the zero-based day of March on which a borrower's loan is disbursed.
     pub const fn disbursement_day(number: u64) -> u64 {
-        number % DUE_DAYS
+        number % DISBURSEMENT_SPREAD_DAYS
     }
 
     /// Returns the number of loans disbursed on a day.
-    pub const fn count_on_day(&self, day: u64) -> u64 {
-        (self.count + DUE_DAYS - 1 - day) / DUE_DAYS
+    pub const fn loans_disbursed_on_day(&self, day: u64) -> u64 {
+        (self.count + DISBURSEMENT_SPREAD_DAYS - 1 - day) / DISBURSEMENT_SPREAD_DAYS
     }
 
     /// Returns the loan product.
@@ -201,9 +201,12 @@ mod tests {
     }
 
     #[test]
-    fn loans_are_spread_over_the_due_days() {
+    fn loans_are_spread_evenly_over_the_disbursement_days() {
         let borrowers = Borrowers { seed: 7, base: 0, count: 1_000, auto_debit: true };
-        assert_eq!((0..DUE_DAYS).map(|day| borrowers.count_on_day(day)).sum::<u64>(), 1_000);
+        assert_eq!(
+            (0..DISBURSEMENT_SPREAD_DAYS).map(|day| borrowers.loans_disbursed_on_day(day)).sum::<u64>(),
+            1_000
+        );
         assert_eq!(borrowers.first_loan_terms(3), borrowers.first_loan_terms(3));
         for number in 0..1_000 {
             let terms = borrowers.first_loan_terms(number);

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 const IDLE_CPU_MAX: Duration = Duration::from_millis(20);
 const IDLE_WRITTEN_BYTES_MAX: u64 = 1 << 20;
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(250);
-const IDLE_DURATION: Duration = Duration::from_secs(1);
-const BACKGROUND_TIMEOUT: Duration = Duration::from_mins(2);
+const REQUIRED_IDLE_DURATION: Duration = Duration::from_secs(1);
+const BACKGROUND_WORK_TIMEOUT: Duration = Duration::from_mins(2);
 
 fn read_cpu_clock(clock: ClockId) -> Duration {
     let time = clock_gettime(clock);
@@ -47,7 +47,7 @@ pub fn read_resident_memory() -> ResidentMemory {
 }
 
 /// Resets the peak resident memory. Has no effect if the kernel does not support it.
-pub fn reset_peak() {
+pub fn reset_peak_resident_memory() {
     drop(std::fs::write("/proc/self/clear_refs", "5"));
 }
 
@@ -62,11 +62,11 @@ pub(crate) fn parse_kb_field_as_bytes(text: &str, name: &str) -> u64 {
 /// Returns the bytes sent over the loopback interface by all processes since boot, or `None` if the kernel
 /// does not report it.
 pub fn loopback_bytes() -> Option<u64> {
-    bytes_sent_by(&std::fs::read_to_string("/proc/net/dev").ok()?, "lo")
+    bytes_sent_by_interface(&std::fs::read_to_string("/proc/net/dev").ok()?, "lo")
 }
 
 /// Returns the bytes sent by an interface: the ninth field of its line in `/proc/net/dev`.
-fn bytes_sent_by(table: &str, interface: &str) -> Option<u64> {
+fn bytes_sent_by_interface(table: &str, interface: &str) -> Option<u64> {
     let line = table.lines().find_map(|line| line.trim().strip_prefix(interface)?.strip_prefix(':'))?;
     line.split_whitespace().nth(8)?.parse().ok()
 }
@@ -138,8 +138,8 @@ pub fn wait_for_background_work(
     let (mut busy_until, mut previous) = (started, usage());
     let mut settled = previous;
     while !cfg!(debug_assertions)
-        && busy_until.elapsed() < IDLE_DURATION
-        && started.elapsed() < BACKGROUND_TIMEOUT
+        && busy_until.elapsed() < REQUIRED_IDLE_DURATION
+        && started.elapsed() < BACKGROUND_WORK_TIMEOUT
     {
         std::thread::sleep(IDLE_POLL_INTERVAL);
         let now = usage();
@@ -196,10 +196,14 @@ mod tests {
     }
 
     #[test]
-    fn bytes_sent_is_the_ninth_field() {
+    fn bytes_sent_are_parsed_from_proc_net_dev() {
         let table = "Inter-| Receive | Transmit\n  lo: 1 2 3 4 5 6 7 8 9 10\nlo2:1 2 3 4 5 6 7 8 7 10\n";
         assert_eq!(
-            (bytes_sent_by(table, "lo"), bytes_sent_by(table, "lo2"), bytes_sent_by(table, "eth0")),
+            (
+                bytes_sent_by_interface(table, "lo"),
+                bytes_sent_by_interface(table, "lo2"),
+                bytes_sent_by_interface(table, "eth0")
+            ),
             (Some(9), Some(7), None)
         );
     }

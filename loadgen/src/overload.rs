@@ -15,7 +15,7 @@ use crate::measure::{ProcessUsage, to_f64};
 use crate::run_dir::RunDir;
 use crate::target::{ClusterTarget, Target as _};
 use crate::workload::{CNY_LEDGER, account_id, uuid_v7};
-use affinity::SeparateCpus;
+use affinity::CpuAffinityGuard;
 use fen_api::error::default_code;
 use fen_api::wire::ledger_client::LedgerClient;
 use fen_api::{ErrorCode, records, wire};
@@ -38,11 +38,11 @@ const GOODPUT_DEADLINE: Duration = Duration::from_secs(2);
 /// A command without a response after this long is abandoned.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The number of times that each loop runs.
-const ROUNDS_PER_LOOP: u32 = 3;
+const ROUNDS_PER_LOAD_MODE: u32 = 3;
 const ACCOUNT_COUNT: u64 = 1_000;
 const CONNECTION_COUNT: usize = 8;
 /// The number of transfers that the closed loop keeps in flight, and the most commands that it uses for them.
-const CLOSED_LOOP_TRANSFERS: u32 = 65_536;
+const CLOSED_LOOP_TRANSFERS_IN_FLIGHT: u32 = 65_536;
 const CLOSED_LOOP_COMMANDS_MAX: u32 = 256;
 /// The generator's own bounds on transfers and commands in flight. It skips a command that would exceed them.
 const BACKLOG_TRANSFERS_MAX: u32 = 4_000_000;
@@ -208,7 +208,7 @@ async fn offer_load(
 ) -> OutcomeCounts {
     let window = match interval {
         Some(_) => (BACKLOG_TRANSFERS_MAX / plan.batch).min(BACKLOG_COMMANDS_MAX),
-        None => (CLOSED_LOOP_TRANSFERS / plan.batch).min(CLOSED_LOOP_COMMANDS_MAX),
+        None => (CLOSED_LOOP_TRANSFERS_IN_FLIGHT / plan.batch).min(CLOSED_LOOP_COMMANDS_MAX),
     } as usize;
     let (start, mut in_flight, mut counts) = (Instant::now(), JoinSet::new(), OutcomeCounts::default());
     let mut due = start;
@@ -299,10 +299,10 @@ pub fn run(
 
     let nodes: Vec<u32> =
         (0..processes.node_count()).filter_map(|index| processes.node_details(index).1).collect();
-    let separate_cpus = SeparateCpus::assign(&nodes);
+    let separate_cpus = CpuAffinityGuard::assign(&nodes);
     let (mut closed, mut open) = (OutcomeCounts::default(), OutcomeCounts::default());
     let (mut memory_before, mut terms_before) = (0, 0);
-    for round in 0..ROUNDS_PER_LOOP {
+    for round in 0..ROUNDS_PER_LOAD_MODE {
         progress.step("capacity", 1);
         let counts = admin.block_on(offer_load(&mut send, plan, None));
         closed.add_counts(&counts);
@@ -327,7 +327,8 @@ pub fn run(
     if !faults.is_empty() {
         return Ok(OverloadReport { faults, ..OverloadReport::default() });
     }
-    let offered = rate(open.timely + open.late + open.shed + open.unknown, plan.duration * ROUNDS_PER_LOOP);
+    let offered =
+        rate(open.timely + open.late + open.shed + open.unknown, plan.duration * ROUNDS_PER_LOAD_MODE);
     let goodput = rate(open.timely, open.elapsed);
     let is_fully_offered = offered >= 0.95 * OVERLOAD_FACTOR * capacity;
     Ok(OverloadReport {
@@ -337,7 +338,7 @@ pub fn run(
         capacity_per_second: capacity,
         offered_per_second: offered,
         goodput_per_second: goodput,
-        shed_per_second: rate(open.shed, plan.duration * ROUNDS_PER_LOOP),
+        shed_per_second: rate(open.shed, plan.duration * ROUNDS_PER_LOAD_MODE),
         resident_peak_bytes_at_capacity: memory_before,
         resident_peak_bytes: memory,
         elections,

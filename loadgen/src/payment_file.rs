@@ -29,7 +29,7 @@ pub(crate) struct FileResult {
     pub(crate) progress: BatchProgress,
 }
 
-pub(crate) fn process_error(error: &dyn std::fmt::Display) -> LoadError {
+pub(crate) fn payment_file_run_error(error: &dyn std::fmt::Display) -> LoadError {
     LoadError::Process(error.to_string())
 }
 
@@ -41,7 +41,7 @@ impl FileSubmission<'_> {
         on_progress: &dyn Fn(u64),
     ) -> LoadResult<FileResult> {
         let Self { path, name, today, .. } = *self;
-        let rules = PaymentFileRules::parse(self.rules).map_err(|reason| process_error(&reason))?;
+        let rules = PaymentFileRules::parse(self.rules).map_err(|reason| payment_file_run_error(&reason))?;
         let submission = Submission {
             by: "bench",
             message_id: Some(name),
@@ -54,19 +54,19 @@ impl FileSubmission<'_> {
         let started = Instant::now();
         let validated =
             file_store.validate_and_store(books, path, (&rules, self.rules), &submission, &mut |_| {});
-        let validated = validated.map_err(|error| process_error(&error))?;
+        let validated = validated.map_err(|error| payment_file_run_error(&error))?;
         let check = started.elapsed();
         let reply = books.registry(&BatchOrder::Enter(Box::new(validated.file)));
-        let entry = reply.map_err(|error| process_error(&error))?.entry;
+        let entry = reply.map_err(|error| payment_file_run_error(&error))?.entry;
         let entry =
             entry.ok_or_else(|| LoadError::Process("the registry did not accept the file".to_owned()))?;
-        let stored = file_store.open_entry(&entry).map_err(|error| process_error(&error))?;
+        let stored = file_store.open_entry(&entry).map_err(|error| payment_file_run_error(&error))?;
         let mut seen = 0;
         let finished = stored.execute(books, &entry, today, &mut |progress| {
             on_progress(progress.position.saturating_sub(seen));
             seen = progress.position;
         });
-        let finished = finished.map_err(|error| process_error(&error))?;
+        let finished = finished.map_err(|error| payment_file_run_error(&error))?;
         Ok(FileResult { check, total: started.elapsed(), progress: finished.progress })
     }
 }

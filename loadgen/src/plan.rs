@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// The city's population without local household registration in 2024.
-pub(crate) const MIGRANT_POPULATION: u64 = 11_679_400;
+pub(crate) const SHENZHEN_MIGRANT_POPULATION: u64 = 11_679_400;
 
 /// The maximum number of transfers in a run.
 const TRANSFERS_MAX: u64 = 100_000_000_000;
@@ -181,20 +181,20 @@ impl BenchmarkPlan {
     /// Returns the default plan for a scenario.
     pub fn for_scenario(scenario: Scenario) -> Self {
         let (transfers, batch, clients, in_flight) = match scenario {
-            Scenario::Transfers | Scenario::Restart => (10_000_000, events_max(), 4, 4),
+            Scenario::Transfers | Scenario::Restart => (10_000_000, events_per_batch_max(), 4, 4),
             Scenario::Singles => (200_000, 1, 32, 1),
             Scenario::Failover => (100_000, 1, 32, 1),
-            Scenario::Mixed => (2_000_000, events_max(), 2, 2),
+            Scenario::Mixed => (2_000_000, events_per_batch_max(), 2, 2),
             Scenario::Disburse | Scenario::Repay | Scenario::DayEnd | Scenario::Shenzhen => {
                 (0, loan_operations_max(), 2, 4)
             }
             Scenario::Batch => (0, loan_operations_max(), 1, 1),
-            Scenario::Receivables => (1_000_000, agreements_max(), 4, 4),
-            Scenario::Interest => (0, events_max(), 2, 4),
+            Scenario::Receivables => (1_000_000, agreement_operations_max(), 4, 4),
+            Scenario::Interest => (0, events_per_batch_max(), 2, 4),
             Scenario::Decisions => (20_000, 1, 8, 1),
         };
         let loans = if scenario == Scenario::Shenzhen {
-            MIGRANT_POPULATION / 100
+            SHENZHEN_MIGRANT_POPULATION / 100
         } else if scenario.has_loans() {
             1_000_000
         } else {
@@ -294,11 +294,11 @@ impl BenchmarkPlan {
         let (batch, item_name) = if self.scenario == Scenario::Decisions {
             (1, "decision")
         } else if self.scenario == Scenario::Receivables {
-            (agreements_max(), "receivable operations")
+            (agreement_operations_max(), "receivable operations")
         } else if has_loans {
             (loan_operations_max(), "loan operations")
         } else {
-            (events_max(), "transfers")
+            (events_per_batch_max(), "transfers")
         };
         if self.batch == 0 || self.batch > batch {
             return invalid(format!("--batch {}: must be 1 to {batch} {item_name} per command", self.batch));
@@ -339,7 +339,7 @@ impl BenchmarkPlan {
         if self.all_due && self.scenario != Scenario::DayEnd {
             return invalid("--all-due applies only to day-end".to_owned());
         }
-        self.check_cluster()?;
+        self.validate_cluster_parameters()?;
         if self.rate.is_some_and(|rate| !(1..=10_000_000).contains(&rate)) {
             return invalid("--rate must be 1 to 10,000,000 commands per second".to_owned());
         }
@@ -349,7 +349,7 @@ impl BenchmarkPlan {
         Ok(())
     }
 
-    fn check_cluster(&self) -> LoadResult<()> {
+    fn validate_cluster_parameters(&self) -> LoadResult<()> {
         let invalid = |message: &str| Err(LoadError::Parameter(message.to_owned()));
         if ![1, 3, 5].contains(&self.replicas) {
             return invalid("--replicas must be 1, 3 or 5");
@@ -415,11 +415,11 @@ impl BenchmarkPlan {
     }
 }
 
-pub(crate) fn events_max() -> u32 {
+pub(crate) fn events_per_batch_max() -> u32 {
     u32::try_from(EVENTS_MAX).unwrap_or(u32::MAX)
 }
 
-fn agreements_max() -> u32 {
+fn agreement_operations_max() -> u32 {
     u32::try_from(AGREEMENT_ORDERS_MAX).unwrap_or(u32::MAX)
 }
 

@@ -27,7 +27,7 @@ const DEBTOR_ONE_IN: u64 = 10;
 const RECEIVABLE_AMOUNT: u64 = 1 << 50;
 
 /// Maximum amount of one assignment, in units of two fen.
-const PAIRS_MAX: u64 = 50_000;
+const ASSIGNMENT_HALF_AMOUNT_MAX: u64 = 50_000;
 
 /// A stream of receivable assignments. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -69,7 +69,7 @@ impl AssignmentStream {
     }
 
     /// Returns the original supplier of a receivable.
-    fn supplier_number(&self, receivable: u64) -> u64 {
+    fn original_supplier_number(&self, receivable: u64) -> u64 {
         self.receivable_count() + receivable % self.supplier_count()
     }
 
@@ -83,11 +83,11 @@ impl AssignmentStream {
     }
 
     /// Returns the operations that confirm all receivables, in chunks that each fit into one command.
-    pub fn confirmation_batches(&self) -> impl Iterator<Item = Body> + '_ {
+    pub fn confirm_receivable_batches(&self) -> impl Iterator<Item = Body> + '_ {
         let due_on = Day::from_ymd(2099, 12, 31).expect("a day");
         let confirm = move |receivable| {
             let act = ReceivableAction::Confirm {
-                supplier: self.account_id_for(self.supplier_number(receivable)),
+                supplier: self.account_id_for(self.original_supplier_number(receivable)),
                 amount: Amount::new(u128::from(RECEIVABLE_AMOUNT)),
                 due_on,
                 is_elsewhere: false,
@@ -112,10 +112,10 @@ impl AssignmentStream {
         let next = |from: u64, step: u64| {
             self.receivable_count() + (from - self.receivable_count() + 1 + step) % self.supplier_count()
         };
-        let first = self.supplier_number(receivable);
+        let first = self.original_supplier_number(receivable);
         let second = next(first, random.next_below(other_suppliers));
         let third = next(second, random.next_below(other_suppliers));
-        let amount = 1 + random.next_below(PAIRS_MAX);
+        let amount = 1 + random.next_below(ASSIGNMENT_HALF_AMOUNT_MAX);
         if number.is_multiple_of(2) {
             GeneratedAssignment { receivable, from: first, to: second, amount: 2 * amount }
         } else {
@@ -171,7 +171,7 @@ impl ExpectedHoldings {
     pub fn new(assignments: AssignmentStream) -> Self {
         let first = |receivable| {
             BTreeMap::from([(
-                assignments.account_id_for(assignments.supplier_number(receivable)).get(),
+                assignments.account_id_for(assignments.original_supplier_number(receivable)).get(),
                 RECEIVABLE_AMOUNT,
             )])
         };

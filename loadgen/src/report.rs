@@ -1,7 +1,7 @@
 //! The results of a run, as one JSON object or as a few human-readable lines.
 
 use crate::machine::Machine;
-use crate::timing::{Latency, Slice};
+use crate::timing::{Latency, TimeSeriesPoint};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -127,7 +127,7 @@ pub struct RunReport {
     pub machine: Machine,
     /// The throughput series at 100 ms resolution, for charts.
     #[serde(skip)]
-    pub slices: Vec<Slice>,
+    pub slices: Vec<TimeSeriesPoint>,
 }
 
 /// One phase of a multi-phase scenario.
@@ -290,7 +290,7 @@ pub(crate) fn summary_rows(report: &RunReport) -> Vec<(&'static str, String)> {
         lines.push(("day-end", format!("{durations}; {} chunks", format_thousands(chunks))));
     }
     if let Some(file) = &report.file {
-        lines.extend(file_lines(file, report));
+        lines.extend(payment_file_summary_rows(file, report));
     }
     for phase in &report.phases {
         lines.push(("phase", format_phase(phase)));
@@ -330,7 +330,7 @@ pub(crate) fn summary_rows(report: &RunReport) -> Vec<(&'static str, String)> {
     lines
 }
 
-fn file_lines(file: &FileRun, report: &RunReport) -> Vec<(&'static str, String)> {
+fn payment_file_summary_rows(file: &FileRun, report: &RunReport) -> Vec<(&'static str, String)> {
     let concurrent = report.latency_ms.unwrap_or_default();
     let baseline = file.alone_ms;
     let slowdown = crate::measure::ratio_or_zero(concurrent.p99, baseline.p99);

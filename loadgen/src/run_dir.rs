@@ -92,12 +92,12 @@ impl RunDir {
 /// Installs a handler that removes the temporary directories, and the nodes and cgroups of a scale-out run,
 /// and exits on Ctrl-C or SIGTERM.
 fn install_signal_handler() {
-    static ONCE: Once = Once::new();
-    ONCE.call_once(|| {
+    static SIGNAL_HANDLER_INSTALLED: Once = Once::new();
+    SIGNAL_HANDLER_INSTALLED.call_once(|| {
         // If the thread cannot be spawned, a signal terminates the process as usual and the directories
         // remain.
         let _listener = std::thread::Builder::new().name("interrupted".to_owned()).spawn(|| {
-            if wait_for_interruption().is_err() {
+            if wait_for_termination_signal().is_err() {
                 return;
             }
             // The lock is held until the exit, so that the run cannot create anything more.
@@ -112,7 +112,7 @@ fn install_signal_handler() {
     });
 }
 
-fn wait_for_interruption() -> std::io::Result<()> {
+fn wait_for_termination_signal() -> std::io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     runtime.block_on(async {
         let mut terminated = signal(SignalKind::terminate())?;

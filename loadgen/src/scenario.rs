@@ -13,7 +13,7 @@ mod saving;
 use crate::deployment::{Deployment, RunHost};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{disk_bytes, ratio_or_zero, to_f64};
-use crate::plan::events_max;
+use crate::plan::events_per_batch_max;
 pub use crate::plan::{BenchmarkPlan, Scenario};
 use crate::report::{RunReport, round_to_tenth};
 use std::collections::BTreeMap;
@@ -81,10 +81,10 @@ fn measure_disk(report: &mut RunReport, site: Deployment, records: u64) {
 fn measure_directory(report: &mut RunReport, data_dir: &Path, records: u64) {
     report.disk_bytes = disk_bytes(data_dir);
     report.disk_bytes_per_record = round_to_tenth(ratio_or_zero(to_f64(report.disk_bytes), to_f64(records)));
-    measure_parts(&mut report.disk_parts, data_dir);
+    measure_subdirectory_sizes(&mut report.disk_parts, data_dir);
 }
 
-fn measure_parts(parts: &mut BTreeMap<String, u64>, directory: &Path) {
+fn measure_subdirectory_sizes(parts: &mut BTreeMap<String, u64>, directory: &Path) {
     for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
         let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
         if !path.is_dir() {
@@ -94,7 +94,7 @@ fn measure_parts(parts: &mut BTreeMap<String, u64>, directory: &Path) {
         // contents.
         let is_grouping_dir = name == "shards" || name.starts_with("node-") || name.parse::<u64>().is_ok();
         if is_grouping_dir {
-            measure_parts(parts, &path);
+            measure_subdirectory_sizes(parts, &path);
         } else {
             *parts.entry(name).or_default() += disk_bytes(&path);
         }

@@ -48,28 +48,28 @@ pub fn calculate_sizing(capacity: &Capacity, prices: &Prices, payments_per_day: 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::capacity::{CostLine, Mean};
-    use crate::cost::{Node, Usage};
+    use crate::capacity::{LinearShardCost, MeanMetric};
+    use crate::cost::{NodePriceAndSize, Usage};
 
     /// Assumes 1 µs of CPU and 100 bytes per transfer, 1 GiB per million accounts, and three nodes with 300
     /// GB each.
     #[test]
-    fn sizing_matches_hand_calculation() {
+    fn resource_sizing_matches_a_worked_example() {
         let capacity = Capacity {
             runs: 1,
             is_replicated: true,
             shards: (1, 1),
             accounts: (1, 1),
             cross_shard_share: 0.0,
-            cpu_per_transfer: CostLine { base: 1e-6, ..CostLine::default() },
-            memory_of_node: CostLine::default(),
-            disk_of_node: CostLine::default(),
-            memory_per_account: Mean { mean: GIBIBYTE_BYTES / 1e6, ..Mean::default() },
-            disk_per_transfer: Mean { mean: 100.0, ..Mean::default() },
+            cpu_per_transfer: LinearShardCost { base: 1e-6, ..LinearShardCost::default() },
+            memory_of_node: LinearShardCost::default(),
+            disk_of_node: LinearShardCost::default(),
+            memory_per_account: MeanMetric { mean: GIBIBYTE_BYTES / 1e6, ..MeanMetric::default() },
+            disk_per_transfer: MeanMetric { mean: 100.0, ..MeanMetric::default() },
             journal_share: 0.8,
-            network_per_transfer: Mean::default(),
+            network_per_transfer: MeanMetric::default(),
         };
-        let node = Node {
+        let node = NodePriceAndSize {
             name: "a node".to_owned(),
             yuan_per_year: 1.0,
             processors: 8.0,

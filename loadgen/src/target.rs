@@ -34,9 +34,9 @@ impl PendingTargetReply {
     /// # Errors
     /// Returns an error if the ledger or the cluster fails.
     pub fn wait(self) -> LoadResult<Reply> {
-        let may_be_retried = self.may_be_retried();
+        let may_have_been_resent = self.may_have_been_resent();
         let reply = self.0.wait()?;
-        Ok(if may_be_retried { exists_as_created(reply) } else { reply })
+        Ok(if may_have_been_resent { map_exists_to_created(reply) } else { reply })
     }
 
     /// Returns the response if it arrives before `deadline`. It is delivered only once: do not call this
@@ -46,17 +46,17 @@ impl PendingTargetReply {
     /// Same as [`PendingTargetReply::wait`].
     pub fn wait_until(&self, deadline: Instant) -> LoadResult<Option<Reply>> {
         let reply = self.0.wait_until(deadline)?;
-        Ok(if self.may_be_retried() { reply.map(exists_as_created) } else { reply })
+        Ok(if self.may_have_been_resent() { reply.map(map_exists_to_created) } else { reply })
     }
 
     /// Returns whether the command may have been sent more than once.
-    fn may_be_retried(&self) -> bool {
+    fn may_have_been_resent(&self) -> bool {
         matches!(self.0, fen_connection::PendingReply::Remote(_))
     }
 }
 
 /// Maps `Exists` to `Created`, because an earlier attempt created the record.
-fn exists_as_created(reply: Reply) -> Reply {
+fn map_exists_to_created(reply: Reply) -> Reply {
     fn map_statuses<S: PartialEq + Copy>(
         mut outcomes: Vec<Outcome<S>>,
         exists: S,
@@ -118,7 +118,7 @@ pub trait Target: Sync {
     ///
     /// # Errors
     /// Returns an error if the ledger or the cluster fails.
-    fn submit_as(&self, _client: u32, body: Body) -> LoadResult<PendingTargetReply> {
+    fn submit_for_client(&self, _client: u32, body: Body) -> LoadResult<PendingTargetReply> {
         self.submit(body)
     }
 
@@ -297,7 +297,7 @@ impl Target for ClusterTarget {
         &self.shared
     }
 
-    fn submit_as(&self, client: u32, body: Body) -> LoadResult<PendingTargetReply> {
+    fn submit_for_client(&self, client: u32, body: Body) -> LoadResult<PendingTargetReply> {
         Ok(PendingTargetReply(self.reserved.get(client as usize).unwrap_or(&self.shared).submit(body)?))
     }
 

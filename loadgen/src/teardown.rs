@@ -11,10 +11,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How long a cgroup may stay busy after its process was killed.
-const REMOVE_TIMEOUT: Duration = Duration::from_secs(30);
+const CGROUP_REMOVE_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-static REGISTERED: Mutex<TeardownRegistry> =
+static TEARDOWN_REGISTRY: Mutex<TeardownRegistry> =
     Mutex::new(TeardownRegistry { processes: Vec::new(), cgroups: Vec::new() });
 
 /// The resources to remove.
@@ -25,7 +25,7 @@ pub(crate) struct TeardownRegistry {
 
 /// Returns the registry.
 pub(crate) fn lock_registry() -> MutexGuard<'static, TeardownRegistry> {
-    REGISTERED.lock().unwrap_or_else(PoisonError::into_inner)
+    TEARDOWN_REGISTRY.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Sends a signal to a child process. The error for a process that has exited is ignored.
@@ -41,7 +41,7 @@ impl TeardownRegistry {
         for process in self.processes.drain(..) {
             send_signal(process, Signal::KILL);
         }
-        let deadline = Instant::now() + REMOVE_TIMEOUT;
+        let deadline = Instant::now() + CGROUP_REMOVE_TIMEOUT;
         for cgroup in self.cgroups.drain(..) {
             while std::fs::remove_dir(&cgroup).is_err() && cgroup.exists() && Instant::now() < deadline {
                 std::thread::sleep(POLL_INTERVAL);

@@ -5,14 +5,14 @@ use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// The interval that each point of the time series covers.
-pub const SLICE_DURATION: Duration = Duration::from_millis(100);
+pub const TIME_SERIES_INTERVAL: Duration = Duration::from_millis(100);
 
 /// One hour, the maximum recorded latency. Longer ones are clamped to it.
 const LATENCY_US_MAX: u64 = 3_600_000_000;
 
 /// The metrics of one interval of the time series.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
-pub struct Slice {
+pub struct TimeSeriesPoint {
     /// The number of completed transfers.
     pub done: u64,
     /// The maximum latency in the interval, in microseconds.
@@ -23,7 +23,7 @@ pub struct Slice {
 #[derive(Clone, Debug)]
 pub struct ResponseTimings {
     histogram: Histogram<u64>,
-    slices: Vec<Slice>,
+    slices: Vec<TimeSeriesPoint>,
 }
 
 /// The serialised form of the timing data, exchanged between processes.
@@ -31,7 +31,7 @@ pub struct ResponseTimings {
 pub struct TimingSnapshot {
     /// Pairs of a latency in microseconds and the number of responses with it.
     values: Vec<(u64, u64)>,
-    slices: Vec<Slice>,
+    slices: Vec<TimeSeriesPoint>,
 }
 
 impl Default for ResponseTimings {
@@ -47,9 +47,10 @@ impl ResponseTimings {
     pub fn record_response(&mut self, elapsed: Duration, latency: Duration, completed: u64) {
         let microseconds = u64::try_from(latency.as_micros()).unwrap_or(LATENCY_US_MAX);
         self.histogram.saturating_record(microseconds);
-        let slice = usize::try_from(elapsed.as_millis() / SLICE_DURATION.as_millis()).unwrap_or(usize::MAX);
+        let slice =
+            usize::try_from(elapsed.as_millis() / TIME_SERIES_INTERVAL.as_millis()).unwrap_or(usize::MAX);
         if self.slices.len() <= slice {
-            self.slices.resize(slice + 1, Slice::default());
+            self.slices.resize(slice + 1, TimeSeriesPoint::default());
         }
         let slice = &mut self.slices[slice];
         slice.done += completed;
@@ -60,7 +61,7 @@ impl ResponseTimings {
     pub fn merge(&mut self, other: &Self) {
         self.histogram.add(&other.histogram).expect("the histograms have the same bounds");
         if self.slices.len() < other.slices.len() {
-            self.slices.resize(other.slices.len(), Slice::default());
+            self.slices.resize(other.slices.len(), TimeSeriesPoint::default());
         }
         for (mine, theirs) in self.slices.iter_mut().zip(&other.slices) {
             mine.done += theirs.done;
@@ -86,8 +87,8 @@ impl ResponseTimings {
 
     /// Appends later measurements that started `after` the start of these.
     pub fn append(&mut self, later: &Self, after: Duration) {
-        let shift = usize::try_from(after.as_millis() / SLICE_DURATION.as_millis()).unwrap_or(0);
-        let mut slices = vec![Slice::default(); shift];
+        let shift = usize::try_from(after.as_millis() / TIME_SERIES_INTERVAL.as_millis()).unwrap_or(0);
+        let mut slices = vec![TimeSeriesPoint::default(); shift];
         slices.extend_from_slice(&later.slices);
         self.merge(&Self { histogram: later.histogram.clone(), slices });
     }
@@ -110,7 +111,7 @@ impl ResponseTimings {
     }
 
     /// Returns the intervals in order.
-    pub fn slices(&self) -> &[Slice] {
+    pub fn slices(&self) -> &[TimeSeriesPoint] {
         &self.slices
     }
 
@@ -154,7 +155,7 @@ mod tests {
         one.merge(&other);
         let one = ResponseTimings::from_snapshot(&one.snapshot());
         assert_eq!((one.per_second(), one.response_count()), (vec![11, 5], 3));
-        assert_eq!(one.slices()[0], Slice { done: 11, latency_max: 2_000 });
+        assert_eq!(one.slices()[0], TimeSeriesPoint { done: 11, latency_max: 2_000 });
         assert!((one.latency_percentiles().max - 8.0).abs() < 0.01);
     }
 }

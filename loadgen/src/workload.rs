@@ -524,7 +524,7 @@ mod tests {
     }
 
     #[test]
-    fn time_ids_increase_across_batches() {
+    fn time_ordered_ids_increase_across_batches() {
         let ids: Vec<u128> = (0..5)
             .flat_map(|number| sample_workload().batch_transfers(number))
             .map(|transfer| transfer.id.get())

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// Files whose change affects every package.
-const GLOBAL_FILES: &[&str] =
+const FILES_AFFECTING_ALL_PACKAGES: &[&str] =
     &["Cargo.toml", "Cargo.lock", "rust-toolchain.toml", "clippy.toml", ".cargo/config.toml"];
 
 /// A package of the workspace.
@@ -51,7 +51,7 @@ impl WorkspacePackage {
 
 /// Returns the directories of the packages to test when these files have changed.
 fn affected_packages<'a>(packages: &'a [WorkspacePackage], files: &[&str]) -> BTreeSet<&'a Path> {
-    if files.iter().any(|file| GLOBAL_FILES.contains(file)) {
+    if files.iter().any(|file| FILES_AFFECTING_ALL_PACKAGES.contains(file)) {
         return packages.iter().map(|package| &*package.directory).collect();
     }
     let owner = |file: &&str| {

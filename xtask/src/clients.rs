@@ -2,8 +2,8 @@
 //! fails.
 
 use crate::{
-    command_without_package_env, debug_binary, find_or_build_program, install_packages, run_cargo,
-    run_program, test_command,
+    command_without_package_env, debug_binary_path, find_or_build_program, install_packages,
+    prepare_cargo_test_arguments, run_cargo, run_program,
 };
 use std::ffi::OsStr;
 use std::process::ExitCode;
@@ -15,7 +15,7 @@ const TYPESCRIPT_CLIENT_DIR: &str = "cluster/clients/node";
 const BIOME_LINTER_PACKAGE: &str = "@biomejs/biome@2.6.11";
 const NPM_TOOLS_DIR: &str = "target/node-tools";
 /// The example of `fen-api` that connects the Rust client to the conformance suite.
-const RUST_DRIVER: &str = "conformance_driver";
+const RUST_CONFORMANCE_DRIVER: &str = "conformance_driver";
 
 /// Each required program, an argument that makes it exit at once, and its Debian package.
 const TOOLCHAINS: [(&str, &str, &str); 4] = [
@@ -31,9 +31,9 @@ pub(crate) fn check_clients(arguments: &[String]) -> Result<(), ExitCode> {
     lint_typescript()?;
     let (program, options) = find_or_build_program(arguments, &[])?;
     // The packages and features of the tests, so that their build is reused.
-    let selection = test_command()?;
-    run_cargo(&[&["build"], &selection[1..], &["--example", RUST_DRIVER]].concat())?;
-    let driver = debug_binary("examples").join(RUST_DRIVER);
+    let selection = prepare_cargo_test_arguments()?;
+    run_cargo(&[&["build"], &selection[1..], &["--example", RUST_CONFORMANCE_DRIVER]].concat())?;
+    let driver = debug_binary_path("examples").join(RUST_CONFORMANCE_DRIVER);
     let check = ["-B", "cluster/clients/check.py", "--rust-driver"].map(OsStr::new);
     run_program(
         "python3",
@@ -53,8 +53,10 @@ pub(crate) fn install_toolchains() -> Result<(), ExitCode> {
 
 fn lint_go() -> Result<(), ExitCode> {
     // `gofmt -l` exits with 0 even if it lists files.
-    let format =
-        command_without_package_env("gofmt").args(["-l", GO_CLIENT_DIR]).output().map_err(cannot_start)?;
+    let format = command_without_package_env("gofmt")
+        .args(["-l", GO_CLIENT_DIR])
+        .output()
+        .map_err(report_spawn_error)?;
     if !format.status.success() || !format.stdout.is_empty() {
         eprintln!(
             "gofmt -l {GO_CLIENT_DIR}:\n{}",
@@ -80,8 +82,8 @@ fn lint_typescript() -> Result<(), ExitCode> {
         None,
     )?;
     // Biome reads its configuration from the working directory.
-    let biome =
-        std::path::absolute(format!("{NPM_TOOLS_DIR}/node_modules/.bin/biome")).map_err(cannot_start)?;
+    let biome = std::path::absolute(format!("{NPM_TOOLS_DIR}/node_modules/.bin/biome"))
+        .map_err(report_spawn_error)?;
     run_in_directory(TYPESCRIPT_CLIENT_DIR, &biome.to_string_lossy(), &["lint", "--error-on-warnings"])
 }
 
@@ -90,11 +92,11 @@ fn run_in_directory(directory: &str, program: &str, arguments: &[&str]) -> Resul
         .args(arguments)
         .current_dir(directory)
         .status()
-        .map_err(cannot_start)?;
+        .map_err(report_spawn_error)?;
     if status.success() { Ok(()) } else { Err(ExitCode::FAILURE) }
 }
 
-fn cannot_start(error: impl std::fmt::Display) -> ExitCode {
+fn report_spawn_error(error: impl std::fmt::Display) -> ExitCode {
     eprintln!("cannot start a linter: {error}");
     ExitCode::from(3)
 }

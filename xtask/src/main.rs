@@ -118,7 +118,7 @@ const LINT_STEPS: &[CargoStep] = &[
 ];
 
 /// The programs that have their own API docs: those whose package has no library of the same name.
-const DOCUMENTED_PROGRAMS: [&str; 9] = [
+const BINARIES_WITH_API_DOCS: [&str; 9] = [
     "fen",
     "fen-baselines",
     "fen-chaos",
@@ -150,7 +150,7 @@ const UPDATE_GOLDEN_FILES_STEPS: &[CargoStep] = &[
 /// Checks formatting, runs clippy on every target and builds the API docs of every package.
 fn run_lints() -> Result<(), ExitCode> {
     install_kafka_client()?;
-    run_steps(LINT_STEPS)?;
+    run_cargo_steps(LINT_STEPS)?;
     build_api_docs()
 }
 
@@ -169,7 +169,7 @@ fn build_api_docs() -> Result<(), ExitCode> {
         "--lib",
         "--examples",
     ]);
-    cargo.args(DOCUMENTED_PROGRAMS.iter().flat_map(|program| ["--bin", program]));
+    cargo.args(BINARIES_WITH_API_DOCS.iter().flat_map(|program| ["--bin", program]));
     cargo.env("RUSTDOCFLAGS", "--deny warnings").env("RUSTDOC", rustdoc_wrapper());
     let clippy = Path::new(env!("CARGO")).with_file_name("clippy-driver");
     if clippy.exists() {
@@ -202,7 +202,7 @@ fn install_system_packages() -> Result<(), ExitCode> {
 }
 
 /// The cargo command that builds the tests. Installs the library that their optional features need.
-fn test_command() -> Result<&'static [&'static str], ExitCode> {
+fn prepare_cargo_test_arguments() -> Result<&'static [&'static str], ExitCode> {
     if std::env::var_os("FEN_TEST_FEATURES").is_none() {
         return Ok(CARGO_TEST_ARGUMENTS);
     }
@@ -212,7 +212,7 @@ fn test_command() -> Result<&'static [&'static str], ExitCode> {
 
 /// Runs all tests, or only those affected by changes.
 fn run_tests(arguments: &[String]) -> Result<(), ExitCode> {
-    let all = test_command()?;
+    let all = prepare_cargo_test_arguments()?;
     match arguments {
         [] => tests::run(all, None),
         [no_run] if no_run == "--no-run" => run(tests::low_priority_cargo_command().args(all).arg(no_run)),
@@ -269,7 +269,7 @@ fn run_cargo(arguments: &[&str]) -> Result<(), ExitCode> {
 }
 
 /// Returns the path of a program in cargo's debug output directory.
-fn debug_binary(program: &str) -> PathBuf {
+fn debug_binary_path(program: &str) -> PathBuf {
     let target_directory =
         std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
     target_directory.join("debug").join(program)
@@ -291,7 +291,7 @@ fn find_or_build_program<'a>(
         return Ok((PathBuf::from(specified), passthrough));
     }
     run_cargo(&["build", "--locked", "--package", "fen"].iter().chain(build).copied().collect::<Vec<_>>())?;
-    Ok((debug_binary("fen"), passthrough))
+    Ok((debug_binary_path("fen"), passthrough))
 }
 
 /// Runs an optimised build of a workspace tool, passing it the arguments that are not for cargo.
@@ -351,7 +351,7 @@ fn run_fuzzer(arguments: &[String]) -> Result<(), ExitCode> {
 }
 
 /// Installs third-party Python tools into `target/python`.
-fn install_tools(requirements: &str) -> Result<(), ExitCode> {
+fn install_python_tools(requirements: &str) -> Result<(), ExitCode> {
     // CI runs the installation for several checks concurrently.
     let lock = std::fs::create_dir_all("target").and_then(|()| std::fs::File::create("target/python.lock"));
     let _lock_guard = lock.and_then(|lock| lock.lock().map(|()| lock));
@@ -360,8 +360,8 @@ fn install_tools(requirements: &str) -> Result<(), ExitCode> {
 }
 
 /// Validates the messages sent to banks against their schemas, and parses them with third-party libraries.
-fn check_messages() -> Result<(), ExitCode> {
-    install_tools("ledger/banking/payments/check/requirements.txt")?;
+fn validate_bank_messages() -> Result<(), ExitCode> {
+    install_python_tools("ledger/banking/payments/check/requirements.txt")?;
     let (program, _) = find_or_build_program(&[], &[])?;
     let check = [OsStr::new("ledger/banking/payments/check/check.py"), program.as_os_str()];
     run_program("target/python/bin/python", check, None)
@@ -404,7 +404,7 @@ fn test_browser(arguments: &[String]) -> Result<(), ExitCode> {
     if arguments.iter().any(|argument| argument == "--install") {
         install_browser()?;
     }
-    install_tools("cluster/console/check/requirements.txt")?;
+    install_python_tools("cluster/console/check/requirements.txt")?;
     let (program, mut passthrough) = find_or_build_program(arguments, &[])?;
     passthrough.retain(|argument| *argument != "--install");
     for check in ["browser.py", "day.py"] {
@@ -421,7 +421,7 @@ fn test_browser(arguments: &[String]) -> Result<(), ExitCode> {
 
 /// Tests the relay's delivery while its dependencies are killed.
 fn test_relay(arguments: &[String]) -> Result<(), ExitCode> {
-    install_tools("ops/relay/check/requirements.txt")?;
+    install_python_tools("ops/relay/check/requirements.txt")?;
     if !arguments.iter().any(|argument| argument == "--program") {
         install_kafka_client()?;
     }
@@ -434,9 +434,9 @@ fn test_relay(arguments: &[String]) -> Result<(), ExitCode> {
 
 /// Checks that third-party tools can read the exports.
 fn check_exports() -> Result<(), ExitCode> {
-    install_tools("ops/export/check/requirements.txt")?;
+    install_python_tools("ops/export/check/requirements.txt")?;
     run_cargo(&["build", "--locked", "--package", "fen", "--package", "fen-parquet"])?;
-    let (fen, parquet) = (debug_binary("fen"), debug_binary("fen-parquet"));
+    let (fen, parquet) = (debug_binary_path("fen"), debug_binary_path("fen-parquet"));
     let check = ["ops/export/check/tools.py", "--fen"].map(OsStr::new);
     let tools = [fen.as_os_str(), OsStr::new("--parquet"), parquet.as_os_str()];
     run_program("target/python/bin/python", check.into_iter().chain(tools), None)
@@ -468,7 +468,7 @@ fn package_binary(arguments: &[String]) -> Result<(), ExitCode> {
 }
 
 /// Records this release's compatibility guarantees. See compat/README.md.
-fn record_release(arguments: &[String]) -> Result<(), ExitCode> {
+fn record_compatibility_fixtures(arguments: &[String]) -> Result<(), ExitCode> {
     let Some(version) = arguments.first() else {
         eprintln!("{USAGE}");
         return Err(ExitCode::from(2));
@@ -495,7 +495,7 @@ fn run_mutation_tests(arguments: &[String]) -> Result<(), ExitCode> {
 }
 
 /// Injects bugs that would cost a bank money, and reports which checks detect them.
-fn inject_bugs(arguments: &[String]) -> Result<(), ExitCode> {
+fn run_money_mutations(arguments: &[String]) -> Result<(), ExitCode> {
     let passthrough = arguments.iter().map(OsStr::new);
     run_program(
         "python3",
@@ -504,7 +504,7 @@ fn inject_bugs(arguments: &[String]) -> Result<(), ExitCode> {
     )
 }
 
-fn run_steps(steps: &[CargoStep]) -> Result<(), ExitCode> {
+fn run_cargo_steps(steps: &[CargoStep]) -> Result<(), ExitCode> {
     steps.iter().try_for_each(|step| {
         eprintln!("cargo {}", step.arguments.join(" "));
         run_program(env!("CARGO"), step.arguments, step.variable)
@@ -520,14 +520,14 @@ fn main() -> ExitCode {
         "install" if rest == ["--libraries"] => install_kafka_client(),
         "install" => install_system_packages(),
         "check" => run_lints().and_then(|()| tests::run(CARGO_TEST_ARGUMENTS, None)),
-        "fix" => run_steps(AUTO_FIX_STEPS),
-        "bless" => run_steps(UPDATE_GOLDEN_FILES_STEPS),
+        "fix" => run_cargo_steps(AUTO_FIX_STEPS),
+        "bless" => run_cargo_steps(UPDATE_GOLDEN_FILES_STEPS),
         "proto" => run_cargo(&["run", "--quiet", "--locked", "--package", "fen-api-generate"]),
         "dist" => package_binary(rest),
         "pgo" => pgo::build_optimised_program(),
-        "keep" => record_release(rest),
+        "keep" => record_compatibility_fixtures(rest),
         "mutants" => run_mutation_tests(rest),
-        "money-mutations" | "planted" => inject_bugs(rest),
+        "money-mutations" | "planted" => run_money_mutations(rest),
         "sim" => run_simulator(rest),
         "chaos" => run_chaos_test(rest),
         "fuzz" => run_fuzzer(rest),
@@ -535,7 +535,7 @@ fn main() -> ExitCode {
         "relay" => test_relay(rest),
         "browser" => test_browser(rest),
         "exports" => check_exports(),
-        "messages" => check_messages(),
+        "messages" => validate_bank_messages(),
         _ => {
             eprintln!("{USAGE}");
             Err(ExitCode::from(2))

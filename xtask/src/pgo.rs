@@ -12,7 +12,7 @@ const INSTRUMENTATION_FLAGS: [&str; 3] =
     ["-Cprofile-generate", "-Cllvm-args=-runtime-counter-relocation", "-Cllvm-args=-disable-vp"];
 
 /// The arguments of each training run of `fen`. `DATA` is a temporary directory.
-const TRAINING_RUNS: [&str; 16] = [
+const PGO_TRAINING_RUNS: [&str; 16] = [
     "bench transfers --replicas 3 --clients 2 --in-flight 1 --transfers 2000000",
     "bench transfers --server --in-flight 1 --ids random --accounts 200000 --transfers 2000000",
     "bench transfers --replicas 3 --tls --balance-limits --transfers 300000",
@@ -40,23 +40,23 @@ fn fail(message: &str) -> ExitCode {
 }
 
 /// Returns the standard output of a program, if it succeeds.
-fn output_of(program: &str, arguments: &[&str]) -> Option<String> {
+fn capture_stdout(program: &str, arguments: &[&str]) -> Option<String> {
     let output =
         Command::new(program).args(arguments).output().ok().filter(|output| output.status.success())?;
     Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 /// Returns `llvm-profdata`. The raw profile format changes between LLVM's major versions, so it must match rustc's.
-fn find_profile_merger(host: &str) -> Result<String, ExitCode> {
+fn find_llvm_profdata(host: &str) -> Result<String, ExitCode> {
     let major_version = |text: String| {
         Some(text.split_once("LLVM version")?.1.split('.').next()?.trim_matches([':', ' ']).to_owned())
     };
     let required =
-        output_of("rustc", &["-vV"]).and_then(major_version).ok_or_else(|| fail("cannot run rustc"))?;
-    let in_toolchain = output_of("rustc", &["--print", "sysroot"])
+        capture_stdout("rustc", &["-vV"]).and_then(major_version).ok_or_else(|| fail("cannot run rustc"))?;
+    let in_toolchain = capture_stdout("rustc", &["--print", "sysroot"])
         .map(|root| format!("{root}/lib/rustlib/{host}/bin/llvm-profdata"));
     let matches = |program: &String| {
-        output_of(program, &["--version"]).and_then(major_version).as_ref() == Some(&required)
+        capture_stdout(program, &["--version"]).and_then(major_version).as_ref() == Some(&required)
     };
     in_toolchain.into_iter().chain(["llvm-profdata".to_owned()]).find(matches).ok_or_else(|| {
         fail(&format!(
@@ -76,12 +76,12 @@ fn build(directory: &Path, host: &str, flags: &[&str]) -> Result<PathBuf, ExitCo
 }
 
 /// Runs the workloads, which write their counters to `counters`.
-fn train(program: &Path, counters: &Path, data: &Path) -> Result<(), ExitCode> {
+fn run_pgo_training(program: &Path, counters: &Path, data: &Path) -> Result<(), ExitCode> {
     let run_counted = |command: &mut Command| {
         eprintln!("training: {:?}", command.get_args().collect::<Vec<_>>());
         run(command.env("LLVM_PROFILE_FILE", counters.join("%p%c.profraw")).stdout(Stdio::null()))
     };
-    for arguments in TRAINING_RUNS {
+    for arguments in PGO_TRAINING_RUNS {
         let arguments = arguments.split(' ').map(|word| if word == "DATA" { data } else { Path::new(word) });
         run_counted(Command::new(program).args(arguments))?;
     }
@@ -93,8 +93,8 @@ fn train(program: &Path, counters: &Path, data: &Path) -> Result<(), ExitCode> {
 /// Builds `target/pgo/fen`.
 pub(crate) fn build_optimised_program() -> Result<(), ExitCode> {
     let io_error = |error: std::io::Error| fail(&format!("target/pgo: {error}"));
-    let host = output_of("rustc", &["--print", "host-tuple"]).ok_or_else(|| fail("cannot run rustc"))?;
-    let merger = find_profile_merger(&host)?;
+    let host = capture_stdout("rustc", &["--print", "host-tuple"]).ok_or_else(|| fail("cannot run rustc"))?;
+    let merger = find_llvm_profdata(&host)?;
     // `wrk --version` exits with an error.
     Command::new("wrk")
         .arg("--version")
@@ -108,7 +108,7 @@ pub(crate) fn build_optimised_program() -> Result<(), ExitCode> {
     let instrumented = build(&directory.join("instrumented"), &host, &INSTRUMENTATION_FLAGS)?;
     let (counters, profile) = (training.join("counters"), directory.join("fen.profdata"));
     std::fs::create_dir_all(&counters).map_err(io_error)?;
-    train(&instrumented, &counters, &training.join("data"))?;
+    run_pgo_training(&instrumented, &counters, &training.join("data"))?;
     run(Command::new(merger).args(["merge", "--output"]).arg(&profile).arg(&counters))?;
     std::fs::remove_dir_all(&training).map_err(io_error)?;
     let use_profile = format!("-Cprofile-use={}", profile.display());

@@ -89,7 +89,7 @@ impl TestQueue {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn enqueue_programs(&self, programs: impl IntoIterator<Item = BuiltExecutable>) {
+    fn enqueue_test_binaries(&self, programs: impl IntoIterator<Item = BuiltExecutable>) {
         self.lock_state().ready.extend(programs);
         self.changed.notify_all();
     }
@@ -170,9 +170,9 @@ fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &TestQueue
         }
         let is_ready =
             |test: &mut BuiltExecutable| !missing.iter().any(|(directory, _)| *directory == test.directory);
-        queue.enqueue_programs(waiting.extract_if(.., is_ready));
+        queue.enqueue_test_binaries(waiting.extract_if(.., is_ready));
     }
-    queue.enqueue_programs(waiting);
+    queue.enqueue_test_binaries(waiting);
     if cargo.wait().map_err(spawn_error)?.success() { Ok(()) } else { Err(ExitCode::from(101)) }
 }
 

@@ -7,7 +7,7 @@
 use crate::error::{CompareResult, Error};
 use crate::server::PostgresServer;
 use crate::transfers::{BANK_SCHEMA_SQL, vacuum_and_checkpoint};
-use fen_loadgen::loans::{Borrowers, DUE_DAYS, day_from_march_offset};
+use fen_loadgen::loans::{Borrowers, DISBURSEMENT_SPREAD_DAYS, day_from_march_offset};
 use postgres::Client;
 use std::io::Write;
 use std::time::{Duration, Instant};
@@ -23,7 +23,7 @@ pub(crate) fn run(server: &PostgresServer, borrowers: &Borrowers) -> CompareResu
     let mut client = server.connect()?;
     client.batch_execute(BANK_SCHEMA_SQL)?;
     client.batch_execute(LOANS_SQL)?;
-    load(&mut client, borrowers)?;
+    insert_borrowers_and_loans(&mut client, borrowers)?;
     vacuum_and_checkpoint(&mut client)?;
     let mut durations = Vec::new();
     for april_day in 0..MEASURED_DAYS {
@@ -40,7 +40,7 @@ pub(crate) fn run(server: &PostgresServer, borrowers: &Borrowers) -> CompareResu
         .ok_or_else(|| Error::Verification("no day was closed".to_owned()))
 }
 
-fn load(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
+fn insert_borrowers_and_loans(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
     let write_error = |error: std::io::Error| Error::Verification(error.to_string());
     let lent: u64 = (0..borrowers.count).map(|number| borrowers.first_loan_terms(number).principal).sum();
     let spent: u64 = (0..borrowers.count)
@@ -85,7 +85,7 @@ fn load(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
 /// Checks that the amount collected equals the amount owed.
 fn check_collected_amount(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
     let due = (0..borrowers.count)
-        .filter(|number| Borrowers::disbursement_day(*number) < MEASURED_DAYS.min(DUE_DAYS));
+        .filter(|number| Borrowers::disbursement_day(*number) < MEASURED_DAYS.min(DISBURSEMENT_SPREAD_DAYS));
     let (mut owed, mut expected_overdue) = (0, 0);
     for number in due {
         if Borrowers::is_unfunded(number) {

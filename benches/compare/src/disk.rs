@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 /// The disk is idle when the machine writes less than this in one polling interval.
-const IDLE_KIB: u64 = 1 << 10;
+const IDLE_WRITTEN_KIB_MAX: u64 = 1 << 10;
 const DISK_IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Number of polls after which a run starts even if the disk is never idle.
-const POLLS_MAX: u32 = 30;
+const IDLE_POLLS_MAX: u32 = 30;
 
 /// Returns the amount that the machine has written to its disks since boot.
 fn written_kib() -> Option<u64> {
@@ -18,10 +18,10 @@ fn written_kib() -> Option<u64> {
 /// Flushes all pending writes and returns once the disk is idle.
 pub(crate) fn wait_until_idle() {
     rustix::fs::sync();
-    for _poll in 0..POLLS_MAX {
+    for _poll in 0..IDLE_POLLS_MAX {
         let before = written_kib();
         std::thread::sleep(DISK_IDLE_POLL_INTERVAL);
-        if before.zip(written_kib()).is_none_or(|(before, now)| now - before < IDLE_KIB) {
+        if before.zip(written_kib()).is_none_or(|(before, now)| now - before < IDLE_WRITTEN_KIB_MAX) {
             return;
         }
     }

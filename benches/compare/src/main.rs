@@ -99,20 +99,20 @@ enum Benchmark {
 struct Comparison {
     question: &'static str,
     unit: &'static str,
-    fen: Spread,
-    postgresql: Spread,
+    fen: MedianAndRange,
+    postgresql: MedianAndRange,
     /// Fen's speed-up, as the ratio of the medians.
     ratio: f64,
 }
 
 #[derive(Serialize, Debug)]
-struct Spread {
+struct MedianAndRange {
     min: f64,
     median: f64,
     max: f64,
 }
 
-impl Spread {
+impl MedianAndRange {
     fn from_samples(mut samples: Vec<f64>) -> Self {
         samples.sort_by(f64::total_cmp);
         let sample_at = |index: usize| samples.get(index).copied().unwrap_or(f64::NAN);
@@ -137,7 +137,7 @@ fn main() -> ExitCode {
     if cfg!(debug_assertions) {
         eprintln!("fen-compare: this is a debug build, so the results are meaningless; use --release");
     }
-    let Some(programs) = server::bin_dir() else {
+    let Some(programs) = server::postgres_bin_dir() else {
         eprintln!(
             "fen-compare: PostgreSQL is not installed (Debian: apt install postgresql); nothing to compare with"
         );
@@ -196,7 +196,12 @@ fn run_comparisons(arguments: &Arguments, programs: &Path) -> CompareResult<()> 
             version.clone_from(&server.version);
             postgresql.push(benchmark.measure_postgresql(arguments, &server)?);
         }
-        results.push(benchmark.build_comparison(Spread::from_samples(fen), Spread::from_samples(postgresql)));
+        results.push(
+            benchmark.build_comparison(
+                MedianAndRange::from_samples(fen),
+                MedianAndRange::from_samples(postgresql),
+            ),
+        );
     }
     print_results(arguments, &version, &results);
     Ok(())
@@ -211,7 +216,7 @@ impl Benchmark {
         }
     }
 
-    fn load_plan(self, arguments: &Arguments) -> BenchmarkPlan {
+    fn benchmark_plan(self, arguments: &Arguments) -> BenchmarkPlan {
         let (scenario, transfers) = match self {
             Self::Transfers => (Scenario::Transfers, arguments.transfers),
             Self::Singles => (Scenario::Singles, arguments.singles),
@@ -232,7 +237,7 @@ impl Benchmark {
     fn measure_fen(self, arguments: &Arguments) -> CompareResult<f64> {
         // A single replica runs in this process, so no other program is started.
         let host = RunHost { program: Path::new("fen"), external: None };
-        let report = scenario::run(&self.load_plan(arguments), host, &NoProgress)?;
+        let report = scenario::run(&self.benchmark_plan(arguments), host, &NoProgress)?;
         if !report.verified {
             return Err(Error::Verification(format!(
                 "Fen's ledger failed verification: {}",
@@ -245,7 +250,7 @@ impl Benchmark {
     }
 
     fn measure_postgresql(self, arguments: &Arguments, server: &PostgresServer) -> CompareResult<f64> {
-        let plan = self.load_plan(arguments);
+        let plan = self.benchmark_plan(arguments);
         match self {
             Self::Transfers | Self::Singles => {
                 let workload = plan.workload();
@@ -264,7 +269,7 @@ impl Benchmark {
         }
     }
 
-    fn build_comparison(self, fen: Spread, postgresql: Spread) -> Comparison {
+    fn build_comparison(self, fen: MedianAndRange, postgresql: MedianAndRange) -> Comparison {
         let (unit, ratio) = match self {
             Self::Transfers | Self::Singles => ("transfers/s", fen.median / postgresql.median),
             Self::DayEnd => ("ms a day", postgresql.median / fen.median),

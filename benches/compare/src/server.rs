@@ -37,7 +37,7 @@ const DEBIAN_POSTGRESQL_DIR: &str = "/usr/lib/postgresql";
 
 /// Returns the directory containing `initdb` and `postgres`: the one on `$PATH`, or else that of the newest
 /// Debian package.
-pub(crate) fn bin_dir() -> Option<PathBuf> {
+pub(crate) fn postgres_bin_dir() -> Option<PathBuf> {
     let on_path = std::env::var_os("PATH")
         .map(|path| std::env::split_paths(&path).collect::<Vec<_>>())
         .unwrap_or_default();
@@ -102,7 +102,7 @@ impl SystemUser {
         command
     }
 
-    fn take_ownership(&self, dir: &Path) -> CompareResult<()> {
+    fn chown_to_server_user(&self, dir: &Path) -> CompareResult<()> {
         if let Some((user, group)) = self.ids {
             chown(dir, Some(user), Some(group)).map_err(|error| {
                 Error::Server(format!("{}: cannot change the owner: {error}", dir.display()))
@@ -117,17 +117,17 @@ impl PostgresServer {
     ///
     /// # Errors
     /// Returns the server's own error message if it fails to start.
-    pub(crate) fn start(bin_dir: &Path, data_dir: &Path) -> CompareResult<Self> {
+    pub(crate) fn start(postgres_bin_dir: &Path, data_dir: &Path) -> CompareResult<Self> {
         let user = server_user()?;
-        user.take_ownership(data_dir)?;
+        user.chown_to_server_user(data_dir)?;
         // A socket path is limited to 107 bytes.
         let socket = tempfile::Builder::new()
             .prefix("fen-compare-")
             .tempdir()
             .map_err(|error| Error::Server(format!("cannot create the socket directory: {error}")))?;
-        user.take_ownership(socket.path())?;
+        user.chown_to_server_user(socket.path())?;
         let initdb_output = user
-            .build_command(&bin_dir.join("initdb"))
+            .build_command(&postgres_bin_dir.join("initdb"))
             .current_dir(data_dir)
             .arg("--pgdata")
             .arg(data_dir)
@@ -138,7 +138,7 @@ impl PostgresServer {
             let stderr = String::from_utf8_lossy(&initdb_output.stderr);
             return Err(Error::Server(format!("initdb: {}", stderr.trim())));
         }
-        let mut command = user.build_command(&bin_dir.join("postgres"));
+        let mut command = user.build_command(&postgres_bin_dir.join("postgres"));
         command.current_dir(data_dir).arg("-D").arg(data_dir).stderr(Stdio::null());
         command.arg("-c").arg(format!("unix_socket_directories={}", socket.path().display()));
         for (name, value) in POSTGRES_SETTINGS {

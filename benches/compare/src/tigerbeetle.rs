@@ -8,7 +8,7 @@
 //! discarded and repeated with more. The binary is built separately, and nothing of it is stored here. Each run
 //! has its own data files and stops its replicas by process id.
 
-use crate::Spread;
+use crate::MedianAndRange;
 use crate::disk;
 use crate::error::{CompareResult, Error};
 use comfy_table::{CellAlignment, Table, presets};
@@ -27,13 +27,13 @@ use std::time::{Duration, Instant};
 const REPLICA_COUNT: u16 = 3;
 
 /// The memory that a TigerBeetle replica needs in addition to its grid cache, in MiB.
-const REPLICA_MIB: u64 = 3_072;
+const REPLICA_BASE_MEMORY_MIB: u64 = 3_072;
 /// The smallest and the largest default grid cache, in MiB. The smallest is TigerBeetle's own default.
-const CACHE_GRID_MIB: (u64, u64) = (1_024, 8_192);
+const GRID_CACHE_RANGE_MIB: (u64, u64) = (1_024, 8_192);
 /// Maximum number of attempts to find a number of transfers that keeps TigerBeetle busy for long enough.
-const ATTEMPTS_MAX: u32 = 5;
+const CALIBRATION_ATTEMPTS_MAX: u32 = 5;
 /// The interval at which the CPU time of TigerBeetle's replicas is sampled.
-const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
+const CPU_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A workload that both programs run.
 #[derive(Clone, Copy, Debug)]
@@ -101,15 +101,15 @@ struct RunMeasurement {
 #[derive(Serialize, Debug)]
 struct TigerBeetleComparison {
     work: &'static str,
-    fen: Spread,
-    fen_p99_ms: Spread,
-    fen_cpu_us: Spread,
-    tigerbeetle: Spread,
-    tigerbeetle_p99_ms: Spread,
-    tigerbeetle_cpu_us: Spread,
+    fen: MedianAndRange,
+    fen_p99_ms: MedianAndRange,
+    fen_cpu_us: MedianAndRange,
+    tigerbeetle: MedianAndRange,
+    tigerbeetle_p99_ms: MedianAndRange,
+    tigerbeetle_cpu_us: MedianAndRange,
     tigerbeetle_cache_grid_mib: u64,
     /// Fen's throughput relative to TigerBeetle's, per round.
-    ratio: Spread,
+    ratio: MedianAndRange,
     aim: f64,
 }
 
@@ -151,20 +151,20 @@ pub(crate) fn compare_workloads(options: &CompareOptions<'_>) -> CompareResult<(
             .zip(&tigerbeetle_runs)
             .map(|(fen, tigerbeetle_runs)| fen.per_second / tigerbeetle_runs.per_second);
         let rates = |measurements: &[RunMeasurement]| {
-            Spread::from_samples(measurements.iter().map(|run| run.per_second).collect())
+            MedianAndRange::from_samples(measurements.iter().map(|run| run.per_second).collect())
         };
         let p99_latencies = |measurements: &[RunMeasurement]| {
-            Spread::from_samples(measurements.iter().map(|run| run.p99_ms).collect())
+            MedianAndRange::from_samples(measurements.iter().map(|run| run.p99_ms).collect())
         };
         let cpu_times = |measurements: &[RunMeasurement]| {
-            Spread::from_samples(measurements.iter().map(|run| run.cpu_us).collect())
+            MedianAndRange::from_samples(measurements.iter().map(|run| run.cpu_us).collect())
         };
         results.push(TigerBeetleComparison {
             fen_cpu_us: cpu_times(&fen),
             tigerbeetle_cpu_us: cpu_times(&tigerbeetle_runs),
             tigerbeetle_cache_grid_mib: work.cache_grid_mib(options),
             work: work.name,
-            ratio: Spread::from_samples(ratios.collect()),
+            ratio: MedianAndRange::from_samples(ratios.collect()),
             fen: rates(&fen),
             fen_p99_ms: p99_latencies(&fen),
             tigerbeetle: rates(&tigerbeetle_runs),
@@ -269,7 +269,9 @@ impl BenchWorkload {
     fn cache_grid_mib(&self, options: &CompareOptions<'_>) -> u64 {
         let share_mib =
             (Machine::detect(Path::new(".")).memory_bytes >> 20) * 3 / 4 / u64::from(self.replicas);
-        let default = share_mib.saturating_sub(REPLICA_MIB).clamp(CACHE_GRID_MIB.0, CACHE_GRID_MIB.1);
+        let default = share_mib
+            .saturating_sub(REPLICA_BASE_MEMORY_MIB)
+            .clamp(GRID_CACHE_RANGE_MIB.0, GRID_CACHE_RANGE_MIB.1);
         options.cache_grid_mib.unwrap_or(default / 256 * 256)
     }
 
@@ -279,7 +281,7 @@ impl BenchWorkload {
         options: &CompareOptions<'_>,
         transfers: &mut u64,
     ) -> CompareResult<RunMeasurement> {
-        for _attempt in 0..ATTEMPTS_MAX {
+        for _attempt in 0..CALIBRATION_ATTEMPTS_MAX {
             disk::wait_until_idle();
             let (measurement, duration) = self.run_tigerbeetle(options, *transfers)?;
             if duration.as_secs() >= options.seconds {
@@ -321,7 +323,7 @@ impl BenchWorkload {
             let benchmark = scope.spawn(|| run_and_capture_stdout(&mut command));
             while !benchmark.is_finished() {
                 samples.push((Instant::now(), ProcessUsage::read_for_processes(&processes).cpu));
-                std::thread::sleep(SAMPLE_INTERVAL);
+                std::thread::sleep(CPU_SAMPLE_INTERVAL);
             }
             benchmark.join().map_err(|_| Error::Server("the benchmark's thread panicked".to_owned()))?
         })?;

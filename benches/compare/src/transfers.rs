@@ -24,7 +24,7 @@ pub(crate) fn run(
 ) -> CompareResult<f64> {
     let mut client = server.connect()?;
     client.batch_execute(BANK_SCHEMA_SQL)?;
-    open(&mut client, workload)?;
+    insert_accounts(&mut client, workload)?;
     vacuum_and_checkpoint(&mut client)?;
     let next = AtomicU64::new(0);
     let connections = (0..clients).map(|_| server.connect()).collect::<CompareResult<Vec<_>>>()?;
@@ -32,7 +32,7 @@ pub(crate) fn run(
     let done: u64 = std::thread::scope(|scope| {
         let handles: Vec<_> = connections
             .into_iter()
-            .map(|connection| scope.spawn(|| send(connection, workload, &next, batches)))
+            .map(|connection| scope.spawn(|| send_transfer_batches(connection, workload, &next, batches)))
             .collect();
         handles
             .into_iter()
@@ -56,7 +56,7 @@ pub(crate) fn vacuum_and_checkpoint(client: &mut Client) -> CompareResult<()> {
     Ok(())
 }
 
-fn open(client: &mut Client, workload: &Workload) -> CompareResult<()> {
+fn insert_accounts(client: &mut Client, workload: &Workload) -> CompareResult<()> {
     let mut rows = client.copy_in("copy account from stdin")?;
     for number in 0..workload.accounts {
         let id = Uuid::from_u128(workload.account_id(number).get());
@@ -66,7 +66,12 @@ fn open(client: &mut Client, workload: &Workload) -> CompareResult<()> {
     Ok(())
 }
 
-fn send(mut client: Client, workload: &Workload, next: &AtomicU64, batches: u64) -> CompareResult<u64> {
+fn send_transfer_batches(
+    mut client: Client,
+    workload: &Workload,
+    next: &AtomicU64,
+    batches: u64,
+) -> CompareResult<u64> {
     let one_by_one = workload.batch == 1;
     let statement = client.prepare(if one_by_one {
         "select post_one($1, $2, $3, $4)"

@@ -31,7 +31,7 @@ struct Baselines {
 
 /// The relevant part of criterion's estimates file.
 #[derive(Deserialize)]
-struct Estimates {
+struct CriterionEstimates {
     median: Median,
 }
 
@@ -41,7 +41,7 @@ struct Median {
 }
 
 #[derive(Deserialize)]
-struct Name {
+struct CriterionBenchmarkId {
     full_id: String,
 }
 
@@ -54,8 +54,8 @@ fn read_json_file<T: for<'a> Deserialize<'a>>(path: &Path) -> Result<T, String> 
 fn collect_estimates(dir: &Path, into: &mut BTreeMap<String, f64>) -> Result<(), String> {
     let newest = dir.join("new");
     if newest.join("estimates.json").is_file() {
-        let Name { full_id } = read_json_file(&newest.join("benchmark.json"))?;
-        let Estimates { median } = read_json_file(&newest.join("estimates.json"))?;
+        let CriterionBenchmarkId { full_id } = read_json_file(&newest.join("benchmark.json"))?;
+        let CriterionEstimates { median } = read_json_file(&newest.join("estimates.json"))?;
         into.insert(full_id, (median.point_estimate * 10.0).round() / 10.0);
         return Ok(());
     }

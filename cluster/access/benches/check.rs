@@ -8,7 +8,7 @@ use fen_access::check::{ApprovalRole, EventAttributes};
 use fen_access::{AccessChange, AccessControl, Operation, Principal, Role, Scope};
 use std::hint::black_box;
 
-const BATCH: usize = 8_189;
+const EVENTS_PER_BATCH: usize = 8_189;
 
 /// A transfer as laid out in a frame: its amount starts at byte 48 and its ledger at byte 112.
 type EncodedTransfer = [u8; 128];
@@ -29,7 +29,7 @@ fn access_with_tellers(scope: &Scope) -> (AccessControl, Principal) {
     (access, teller(999))
 }
 
-fn attributes_of(record: &EncodedTransfer) -> EventAttributes {
+fn event_attributes(record: &EncodedTransfer) -> EventAttributes {
     let (ledger, amount) = (record[112..116].try_into(), record[48..64].try_into());
     EventAttributes {
         ledger: u32::from_le_bytes(ledger.expect("four bytes")),
@@ -45,7 +45,7 @@ fn authorize(access: &AccessControl, principal: &Principal, records: &[EncodedTr
             Some(principal),
             ApprovalRole::Maker,
             Operation::CreateTransfers,
-            records.iter().map(attributes_of),
+            records.iter().map(event_attributes),
         )
         .is_ok()
 }
@@ -55,7 +55,7 @@ fn bench_authorization(criterion: &mut Criterion) {
     let mut record = [0; 128];
     record[48] = 100;
     record[112] = 156;
-    let records = vec![record; BATCH];
+    let records = vec![record; EVENTS_PER_BATCH];
     let mut group = criterion.benchmark_group("check");
     for (name, scope) in [("everywhere", Scope::default()), ("within a scope", scope)] {
         let (access, principal) = access_with_tellers(&scope);

@@ -7,13 +7,13 @@
 //! least two security officers, and grants change only through [proposals](crate::proposal) approved by a
 //! second officer.
 //!
-//! Shards authorise with the same grants. [`AccessControl::next_shard_update`] returns the changes that a shard's log is
+//! Shards authorise with the same grants. [`AccessControl::next_grants_update`] returns the changes that a shard's log is
 //! missing, in order.
 //!
-//! Limits: [`GRANTS_MAX`] grants, including revoked ones; 65,000 principals; [`SCOPE_ENTRIES_MAX`] ledgers and
+//! Limits: [`GRANTS_MAX`] grants, including revoked ones; 65,000 principals; [`GRANT_SCOPE_ENTRIES_MAX`] ledgers and
 //! products per grant.
 
-use crate::change_error::{AccessChangeError, DecisionError};
+use crate::change_error::{AccessChangeError, ProposalDecisionError};
 use crate::check::{AccessDenial, ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable};
 pub use crate::grant::{AccessCommand, Grant, Scope};
 use crate::operation::Operation;
@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const GRANTS_MAX: usize = 65_536;
 /// Maximum number of ledgers and products in one grant, so that all of a principal's permissions fit in one
 /// entry of a shard's log.
-pub const SCOPE_ENTRIES_MAX: usize = 256;
+pub const GRANT_SCOPE_ENTRIES_MAX: usize = 256;
 /// The approximate size of a shard log entry that carries several grants.
 const GRANT_UPDATE_BYTES_TARGET: usize = 32 << 10;
 /// Maximum total size of the certificate revocation lists, in bytes: roughly ten thousand certificates.
@@ -212,18 +212,18 @@ impl AccessControl {
             AccessChange::Reason { id, by, reason } => self.kept.proposals.set_reason(id, &by, reason)?,
             AccessChange::Release { id, .. } if self.kept.proposals.is_done(id) => {}
             AccessChange::Release { id, hash, by, at } => {
-                let proposal = self.kept.proposals.find_decidable(id, at)?;
-                if self.person_of(&proposal.by) == self.person_of(&by) {
+                let proposal = self.kept.proposals.find_pending_proposal(id, at)?;
+                if self.resolve_person_alias(&proposal.by) == self.resolve_person_alias(&by) {
                     return Err(AccessChangeError::SelfApproval { id, requester: proposal.by.clone() });
                 }
-                self.may_decide(proposal, &by)?;
+                self.check_may_decide_proposal(proposal, &by)?;
                 self.kept.proposals.approve(id, &hash, by, at)?;
             }
             AccessChange::Finish { id, refused: rejected } => self.kept.proposals.finish(id, rejected),
             AccessChange::Withdraw { id, by, at } => {
-                let proposal = self.kept.proposals.find_decidable(id, at)?;
+                let proposal = self.kept.proposals.find_pending_proposal(id, at)?;
                 if proposal.by != by {
-                    self.may_decide(proposal, &by)?;
+                    self.check_may_decide_proposal(proposal, &by)?;
                 }
                 self.kept.proposals.withdraw(id, by, at)?;
             }
@@ -237,10 +237,14 @@ impl AccessControl {
     ///
     /// # Errors
     /// Returns an error if the operation is unknown or the principal lacks its permission.
-    pub fn may_decide(&self, proposal: &Proposal, by: &Principal) -> Result<(), DecisionError> {
+    pub fn check_may_decide_proposal(
+        &self,
+        proposal: &Proposal,
+        by: &Principal,
+    ) -> Result<(), ProposalDecisionError> {
         let operation = Operation::from_name(&proposal.operation);
         let operation =
-            operation.ok_or_else(|| DecisionError::UnknownOperation(proposal.operation.clone()))?;
+            operation.ok_or_else(|| ProposalDecisionError::UnknownOperation(proposal.operation.clone()))?;
         if self.enforcement_mode() == EnforcementMode::Closed {
             self.authorize(Some(by), operation)?;
         }
@@ -281,7 +285,7 @@ impl AccessControl {
         }
         let (AccessCommand::Grant { principal: changed, .. }
         | AccessCommand::Revoke { principal: changed, .. }) = &order;
-        self.mark_changed(changed.clone());
+        self.mark_permissions_changed(changed.clone());
         match order {
             AccessCommand::Grant { principal, role, scope, person } => {
                 if let Some(person) = person {
@@ -319,7 +323,7 @@ impl AccessControl {
     }
 
     /// Marks a principal's permissions as changed, so that shards receive the update.
-    fn mark_changed(&mut self, principal: Principal) {
+    fn mark_permissions_changed(&mut self, principal: Principal) {
         self.kept.grants_version = self.kept.grants_version.saturating_add(1);
         self.kept.changed.insert(principal, self.kept.grants_version);
     }
@@ -329,8 +333,8 @@ impl AccessControl {
         if new.principal.kind() == PrincipalKind::Node {
             return Err(AccessChangeError::GrantToNode(new.principal));
         }
-        if new.scope.ledgers.len() + new.scope.products.len() > SCOPE_ENTRIES_MAX {
-            return Err(AccessChangeError::ScopeTooLarge { max: SCOPE_ENTRIES_MAX });
+        if new.scope.ledgers.len() + new.scope.products.len() > GRANT_SCOPE_ENTRIES_MAX {
+            return Err(AccessChangeError::ScopeTooLarge { max: GRANT_SCOPE_ENTRIES_MAX });
         }
         // A non-numeric id would not restrict anything.
         if let Some(id) = new.scope.products.iter().find(|id| id.parse::<u128>().is_err()) {
@@ -355,7 +359,7 @@ impl AccessControl {
 
     /// Registers a principal as an alias of a person.
     fn add_alias(&mut self, principal: &Principal, person: &Principal) -> Result<(), AccessChangeError> {
-        let person = self.person_of(person).clone();
+        let person = self.resolve_person_alias(person).clone();
         if person == *principal {
             return Err(AccessChangeError::SelfAlias(person));
         }
@@ -398,11 +402,11 @@ impl AccessControl {
         let officers = self.kept.grants.iter().filter(|grant| {
             grant.revoked_at.is_none() && grant.role.permissions().has(Permission::GrantAccess)
         });
-        officers.map(|grant| self.person_of(&grant.principal)).collect::<BTreeSet<_>>().len()
+        officers.map(|grant| self.resolve_person_alias(&grant.principal)).collect::<BTreeSet<_>>().len()
     }
 
     /// Returns the person that a principal belongs to: its alias target, or else the principal itself.
-    pub fn person_of<'a>(&'a self, principal: &'a Principal) -> &'a Principal {
+    pub fn resolve_person_alias<'a>(&'a self, principal: &'a Principal) -> &'a Principal {
         self.kept.people.get(principal).unwrap_or(principal)
     }
 
@@ -436,7 +440,7 @@ impl AccessControl {
     }
 
     /// Returns the next update for a shard that has applied `since` changes, or `None` if it is up to date.
-    pub fn next_shard_update(&self, since: u32) -> Option<GrantsUpdate> {
+    pub fn next_grants_update(&self, since: u32) -> Option<GrantsUpdate> {
         let state = &self.kept;
         if since >= state.grants_version {
             return None;

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Number of recent commands remembered per person, oldest first.
-const RECENT_COMMANDS_MAX: usize = 64;
+const RECENT_COMMANDS_PER_PERSON_MAX: usize = 64;
 
 /// Returns the amount that a person has moved according to these totals. For reservations, returns the amount
 /// not posted yet.
@@ -108,7 +108,7 @@ pub struct DailyLimitResponse {
 
 /// A command whose amounts were reserved.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-struct ReservedCommand {
+struct DailyLimitReservation {
     command: String,
     /// Whether part of it was returned. If so, a retry counts as a new command.
     is_returned: bool,
@@ -118,7 +118,7 @@ struct ReservedCommand {
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct DailyLimitUsage {
     sums: Vec<DailyTotal>,
-    commands: Vec<ReservedCommand>,
+    commands: Vec<DailyLimitReservation>,
 }
 
 /// The daily totals of all people. See the module documentation.
@@ -161,7 +161,7 @@ impl DailyLimitUsageByPerson {
                 person_day.reserve_amounts(command, &known, &amounts)
             }
             DailyLimitCommand::Return { command, amounts, .. } => {
-                person_day.return_amounts(&command, &amounts)
+                person_day.release_reserved_amounts(&command, &amounts)
             }
         };
         DailyLimitResponse { outcome, sums: person_day.sums.clone() }
@@ -185,15 +185,16 @@ impl DailyLimitUsage {
             DailyTotal::adjust_total(&mut self.sums, amount, u128::saturating_add);
         }
         self.commands.retain(|allowed| allowed.command != command);
-        if self.commands.len() >= RECENT_COMMANDS_MAX {
+        if self.commands.len() >= RECENT_COMMANDS_PER_PERSON_MAX {
             self.commands.remove(0);
         }
-        self.commands.push(ReservedCommand { command, is_returned: false });
+        self.commands.push(DailyLimitReservation { command, is_returned: false });
         DailyLimitOutcome::Done
     }
 
-    fn return_amounts(&mut self, command: &str, amounts: &[DailyTotal]) -> DailyLimitOutcome {
-        let is_open = |allowed: &&mut ReservedCommand| allowed.command == command && !allowed.is_returned;
+    fn release_reserved_amounts(&mut self, command: &str, amounts: &[DailyTotal]) -> DailyLimitOutcome {
+        let is_open =
+            |allowed: &&mut DailyLimitReservation| allowed.command == command && !allowed.is_returned;
         let Some(allowed) = self.commands.iter_mut().find(is_open) else { return DailyLimitOutcome::Before };
         allowed.is_returned = true;
         for amount in amounts {
@@ -228,7 +229,7 @@ mod tests {
         (reply.outcome, reply.sums)
     }
 
-    fn return_amount(
+    fn apply_return_command(
         sums: &mut DailyLimitUsageByPerson,
         command: &str,
         amount: u128,
@@ -243,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn concurrent_calls_cannot_use_the_same_headroom() {
+    fn concurrent_calls_cannot_together_exceed_the_daily_limit() {
         let mut sums = DailyLimitUsageByPerson::default();
         assert_eq!(
             apply_allow_command(&mut sums, "a", 0, 60),
@@ -268,18 +269,18 @@ mod tests {
     }
 
     #[test]
-    fn rejected_amount_is_returned_only_once() {
+    fn rejected_amount_is_released_from_the_daily_limit_only_once() {
         let mut sums = DailyLimitUsageByPerson::default();
         apply_allow_command(&mut sums, "a", 0, 60);
-        assert_eq!(return_amount(&mut sums, "a", 60), (DailyLimitOutcome::Done, Vec::new()));
-        assert_eq!(return_amount(&mut sums, "a", 60), (DailyLimitOutcome::Before, Vec::new()));
+        assert_eq!(apply_return_command(&mut sums, "a", 60), (DailyLimitOutcome::Done, Vec::new()));
+        assert_eq!(apply_return_command(&mut sums, "a", 60), (DailyLimitOutcome::Before, Vec::new()));
         assert_eq!(
             apply_allow_command(&mut sums, "a", 0, 60),
             (DailyLimitOutcome::Done, sample_paid_totals(60)),
             "a retry after a return counts again"
         );
         assert_eq!(
-            return_amount(&mut sums, "b", 60),
+            apply_return_command(&mut sums, "b", 60),
             (DailyLimitOutcome::Before, sample_paid_totals(60)),
             "that command was never reserved"
         );
@@ -311,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn day_starts_from_zero_or_local_totals() {
+    fn daily_usage_starts_from_zero_or_the_shards_own_totals() {
         let mut sums = DailyLimitUsageByPerson::default();
         let order = |known| DailyLimitCommand::Allow {
             person: "li".parse().unwrap(),

@@ -28,7 +28,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
 /// The capacity of the queue of lines waiting to be written.
-const QUEUE_CAPACITY: usize = 16_384;
+const AUDIT_QUEUE_CAPACITY: usize = 16_384;
 const LOG_FILE_PREFIX: &str = "audit-";
 const LOG_FILE_SUFFIX: &str = ".jsonl";
 
@@ -131,9 +131,9 @@ impl AuditEntry {
     }
 
     /// Returns whether the entry is about the given subject.
-    fn is_about(&self, search_key: &str) -> bool {
+    fn mentions_subject(&self, search_key: &str) -> bool {
         let (entry_subjects, queried) =
-            (index::extract_subjects(&self.about), index::query_subject(search_key));
+            (index::extract_search_terms(&self.about), index::query_search_term(search_key));
         let is_one_word = !search_key.trim().contains(char::is_whitespace);
         queried.is_some_and(|queried| entry_subjects.contains(&queried))
             && (is_one_word || self.about.contains(search_key.trim()))
@@ -150,13 +150,13 @@ impl AuditQuery {
             && (self.op.is_empty() || entry.op == self.op)
             && entry.at.as_str() >= self.from.as_str()
             && !is_late
-            && (self.about.is_empty() || entry.is_about(&self.about))
+            && (self.about.is_empty() || entry.mentions_subject(&self.about))
             && (!self.changes || entry.is_change())
     }
 
     /// Returns the index key for this query: the subject, which is the most selective, or else the principal.
     fn index_key(&self) -> Option<String> {
-        let subject = index::query_subject(&self.about);
+        let subject = index::query_search_term(&self.about);
         subject.or_else(|| (!self.who.is_empty()).then(|| self.who.clone()))
     }
 }
@@ -171,7 +171,7 @@ pub struct AuditLog {
 
 /// The open file, which has no index yet, and the offsets of its lines that match a key.
 #[derive(Default)]
-struct OpenFileOffsets {
+struct ActiveLogFileMatches {
     path: PathBuf,
     offsets: Vec<u32>,
 }
@@ -180,7 +180,7 @@ enum WriterMessage {
     /// A call and its time, in milliseconds since 1970.
     Line(u64, Box<AuditEntry>),
     /// Flushes all earlier lines, then replies with the offsets in the open file that match this key.
-    Flush(Option<u32>, SyncSender<OpenFileOffsets>),
+    Flush(Option<u32>, SyncSender<ActiveLogFileMatches>),
 }
 
 impl AuditLog {
@@ -190,7 +190,7 @@ impl AuditLog {
     /// Returns an error if the directory cannot be created or written.
     pub fn open(directory: &Path, limits: AuditFileLimits) -> io::Result<Self> {
         std::fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-        let (queue, lines) = sync_channel(QUEUE_CAPACITY);
+        let (queue, lines) = sync_channel(AUDIT_QUEUE_CAPACITY);
         let lost = Arc::new(AtomicU64::new(0));
         let mut files = LogFiles {
             directory: directory.to_owned(),
@@ -232,7 +232,7 @@ impl AuditLog {
     /// Returns an error if a file cannot be read.
     pub fn read(&self, query: &AuditQuery) -> io::Result<Vec<AuditEntry>> {
         let (done, flushed) = sync_channel(1);
-        let mut open = OpenFileOffsets::default();
+        let mut open = ActiveLogFileMatches::default();
         let key = query.index_key().map(|search_key| index::index_key(&search_key));
         if let Some(queue) = &self.queue
             && queue.send(WriterMessage::Flush(key, done)).is_ok()
@@ -240,7 +240,7 @@ impl AuditLog {
             // A writer that has exited has already written all that it could.
             open = flushed.recv().unwrap_or_default();
         }
-        read_with_open_file(&self.directory, query, &open)
+        read_including_active_file(&self.directory, query, &open)
     }
 }
 
@@ -273,23 +273,24 @@ fn list_log_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
 /// # Errors
 /// Returns an error if a file cannot be read.
 pub fn read(directory: &Path, query: &AuditQuery) -> io::Result<Vec<AuditEntry>> {
-    read_with_open_file(directory, query, &OpenFileOffsets::default())
+    read_including_active_file(directory, query, &ActiveLogFileMatches::default())
 }
 
-fn read_with_open_file(
+fn read_including_active_file(
     directory: &Path,
     query: &AuditQuery,
-    open: &OpenFileOffsets,
+    open: &ActiveLogFileMatches,
 ) -> io::Result<Vec<AuditEntry>> {
     let limit = if query.limit == 0 { usize::MAX } else { query.limit };
     let (files, mut found) = (list_log_files(directory)?, Vec::new());
     for (position, path) in files.iter().enumerate().rev() {
         // A file's name gives its start time, and therefore the end time of the previous file.
-        if files.get(position + 1).is_some_and(|next| start_time(next) < query.from.replace(':', "")) {
+        if files.get(position + 1).is_some_and(|next| log_file_start_time(next) < query.from.replace(':', ""))
+        {
             break;
         }
         let to = query.to.replace(':', "");
-        let starts_at = start_time(path);
+        let starts_at = log_file_start_time(path);
         if !to.is_empty() && starts_at.get(..to.len()).unwrap_or(&starts_at) > to.as_str() {
             continue;
         }
@@ -300,7 +301,7 @@ fn read_with_open_file(
             None => None,
         };
         let mut file_entries = match offsets {
-            Some(offsets) => matching_entries_at(path, &offsets, query, limit - found.len())?,
+            Some(offsets) => matching_entries_at_offsets(path, &offsets, query, limit - found.len())?,
             None => scan_matching_entries(path, query, search_key.as_deref())?,
         };
         file_entries.append(&mut found);
@@ -313,7 +314,7 @@ fn read_with_open_file(
 }
 
 /// Returns the time of a file's first line, without colons.
-fn start_time(path: &Path) -> String {
+fn log_file_start_time(path: &Path) -> String {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let at = name.strip_prefix(LOG_FILE_PREFIX).unwrap_or(name);
     at.rsplit_once('-').map_or(at, |(at, _)| at).to_owned()
@@ -345,7 +346,7 @@ fn scan_matching_entries(
 }
 
 /// Returns the latest lines at these offsets that match a query, oldest first.
-fn matching_entries_at(
+fn matching_entries_at_offsets(
     path: &Path,
     offsets: &[u32],
     query: &AuditQuery,
@@ -382,7 +383,7 @@ fn index_closed_files(directory: &Path) -> io::Result<()> {
     // The last file is still open.
     files.pop();
     for lines in files.iter().filter(|lines| !index::index_path(lines).exists()) {
-        index::write(lines, index::build_entries(lines)?)?;
+        index::write(lines, index::build_index_entries(lines)?)?;
     }
     Ok(())
 }
@@ -404,7 +405,7 @@ impl LogFiles {
             let file = OpenOptions::new().append(true).open(&last)?;
             let mut length = file.metadata()?.len();
             let mut file = BufWriter::new(file);
-            (self.offsets, self.path) = (index::build_entries(&last)?, last);
+            (self.offsets, self.path) = (index::build_index_entries(&last)?, last);
             if length > 0 {
                 length += 1;
                 // Terminate a line that a power loss may have torn. Readers skip empty lines.
@@ -477,7 +478,7 @@ fn run_writer(lines: &Receiver<WriterMessage>, mut files: LogFiles, lost: &Atomi
                 let _unwritten = files.flush();
                 let matching = files.offsets.iter().filter(|(line_key, _)| Some(*line_key) == key);
                 let offsets = matching.map(|(_, offset)| *offset).collect();
-                let _disconnected = done.send(OpenFileOffsets { path: files.path.clone(), offsets });
+                let _disconnected = done.send(ActiveLogFileMatches { path: files.path.clone(), offsets });
             }
         }
         next = lines.try_recv().ok().or_else(|| {

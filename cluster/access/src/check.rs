@@ -36,7 +36,7 @@ pub enum ApprovalRole {
 
 /// The result of checking an event against a scope, ordered from least to most permissive.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum ScopeCoverage {
+pub enum ScopeCheckResult {
     /// The ledger is out of scope.
     LedgerOutOfScope,
     /// The product is out of scope.
@@ -69,17 +69,17 @@ impl CompiledScope {
             && self.per_day.is_none_or(|per_day| event.daily_total <= per_day)
     }
 
-    fn coverage_of(&self, event: &EventAttributes) -> ScopeCoverage {
+    fn coverage_of(&self, event: &EventAttributes) -> ScopeCheckResult {
         if event.ledger != 0 && !self.ledgers.is_empty() && !self.ledgers.contains(&event.ledger) {
-            return ScopeCoverage::LedgerOutOfScope;
+            return ScopeCheckResult::LedgerOutOfScope;
         }
         if event.product != 0 && !self.products.is_empty() && !self.products.contains(&event.product) {
-            return ScopeCoverage::ProductOutOfScope;
+            return ScopeCheckResult::ProductOutOfScope;
         }
         match (self.up_to, self.per_day) {
-            (Some(up_to), _) if event.amount > up_to => ScopeCoverage::AboveLimit(up_to),
-            (_, Some(per_day)) if event.daily_total > per_day => ScopeCoverage::AboveDailyLimit(per_day),
-            (Some(_) | None, Some(_) | None) => ScopeCoverage::Covered,
+            (Some(up_to), _) if event.amount > up_to => ScopeCheckResult::AboveLimit(up_to),
+            (_, Some(per_day)) if event.daily_total > per_day => ScopeCheckResult::AboveDailyLimit(per_day),
+            (Some(_) | None, Some(_) | None) => ScopeCheckResult::Covered,
         }
     }
 }
@@ -168,18 +168,18 @@ impl EffectivePermissions {
     }
 
     /// Checks one event against a permission, using the most permissive grant.
-    pub fn covers(&self, permission: Permission, event: &EventAttributes) -> ScopeCoverage {
+    pub fn covers(&self, permission: Permission, event: &EventAttributes) -> ScopeCheckResult {
         if self.unrestricted.has(permission) {
-            return ScopeCoverage::Covered;
+            return ScopeCheckResult::Covered;
         }
         let coverages = self.scopes_for(permission).map(|scopes| scopes.coverage_of(event));
-        coverages.max().unwrap_or(ScopeCoverage::LedgerOutOfScope)
+        coverages.max().unwrap_or(ScopeCheckResult::LedgerOutOfScope)
     }
 }
 
 impl EffectivePermissions {
     /// Returns the reason why an event is outside the grants, if it is.
-    pub(crate) fn scope_denial(
+    pub(crate) fn out_of_scope_denial(
         &self,
         principal: &Principal,
         approval_role: ApprovalRole,
@@ -197,11 +197,11 @@ impl EffectivePermissions {
             Some(_) | None => event.ledger,
         };
         let limit = match coverage {
-            ScopeCoverage::Covered => return None,
-            ScopeCoverage::LedgerOutOfScope => return out_of_scope(format!("ledger {ledger}")),
-            ScopeCoverage::ProductOutOfScope => return out_of_scope(format!("product {}", event.product)),
-            ScopeCoverage::AboveLimit(up_to) => format_amount(ledger, up_to),
-            ScopeCoverage::AboveDailyLimit(per_day) => format!("{} a day", format_amount(ledger, per_day)),
+            ScopeCheckResult::Covered => return None,
+            ScopeCheckResult::LedgerOutOfScope => return out_of_scope(format!("ledger {ledger}")),
+            ScopeCheckResult::ProductOutOfScope => return out_of_scope(format!("product {}", event.product)),
+            ScopeCheckResult::AboveLimit(up_to) => format_amount(ledger, up_to),
+            ScopeCheckResult::AboveDailyLimit(per_day) => format!("{} a day", format_amount(ledger, per_day)),
         };
         match (operation.approval_policy(), approval_role) {
             (ApprovalPolicy::Never, _) | (ApprovalPolicy::Always, ApprovalRole::Maker) => None,
@@ -300,9 +300,9 @@ impl PermissionTable {
                 }
                 scoped.is_none()
             });
-            let results =
-                uncovered.map(|event| effective.scope_denial(principal, approval_role, operation, &event));
-            combine_results(results.map(|rejection| rejection.map_or(Ok(()), Err)))?;
+            let results = uncovered
+                .map(|event| effective.out_of_scope_denial(principal, approval_role, operation, &event));
+            combine_authorization_results(results.map(|rejection| rejection.map_or(Ok(()), Err)))?;
         }
         if approval_role == ApprovalRole::Maker && operation.approval_policy() == ApprovalPolicy::Always {
             return Err(AccessDenial::NeedsApproval {
@@ -339,7 +339,7 @@ pub enum AccessDenial {
         operation: Operation,
     },
     /// None of the caller's roles allows the operation.
-    #[error("{}: {principal} lacks the role {}", .operation.name(), Role::names_with_permission(.operation.permission()))]
+    #[error("{}: {principal} lacks the role {}", .operation.name(), Role::role_names_with_permission(.operation.permission()))]
     MissingRole {
         /// The caller.
         principal: Principal,
@@ -383,7 +383,9 @@ impl AccessDenial {
 ///
 /// # Errors
 /// Returns the first outright denial, or else the first request for approval.
-pub fn combine_results(results: impl Iterator<Item = Result<(), AccessDenial>>) -> Result<(), AccessDenial> {
+pub fn combine_authorization_results(
+    results: impl Iterator<Item = Result<(), AccessDenial>>,
+) -> Result<(), AccessDenial> {
     let mut approval_needed = Ok(());
     for rejection in results.filter_map(Result::err) {
         match rejection {

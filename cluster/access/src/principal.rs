@@ -24,21 +24,21 @@ const PRINCIPAL_NAME_LEN_MAX: usize = 64;
 /// The maximum length of a subject (OpenID Connect Core 1.0, section 2).
 const OIDC_SUBJECT_LEN_MAX: usize = 255;
 /// The prefix with which a user types any subject in place of a name.
-const SUBJECT_PREFIX: &str = "oidc:";
+const OIDC_SUBJECT_PREFIX: &str = "oidc:";
 /// Separates the readable part of a derived name from the subject's hash.
-const HASH_MARKER: &str = ".sub-";
+const SUBJECT_HASH_SEPARATOR: &str = ".sub-";
 /// The number of hexadecimal digits of the hash in a derived name.
-const HASH_DIGITS: usize = 32;
+const SUBJECT_HASH_HEX_DIGITS: usize = 32;
 
 /// Returns whether a name has the form of those that [`Principal::from_subject`] derives.
-fn is_derived_from_subject(name: &str) -> bool {
-    name.rsplit_once(HASH_MARKER).is_some_and(|(_, hash)| {
-        hash.len() == HASH_DIGITS && hash.bytes().all(|byte| byte.is_ascii_hexdigit())
+fn is_hashed_oidc_subject_name(name: &str) -> bool {
+    name.rsplit_once(SUBJECT_HASH_SEPARATOR).is_some_and(|(_, hash)| {
+        hash.len() == SUBJECT_HASH_HEX_DIGITS && hash.bytes().all(|byte| byte.is_ascii_hexdigit())
     })
 }
 
 /// Returns whether typed text that is not a valid name is a subject of a common issuer rather than a typing error.
-fn looks_like_subject(text: &str) -> bool {
+fn looks_like_oidc_subject(text: &str) -> bool {
     let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_.@|".contains(character);
     text.chars().all(is_allowed)
         && (text.contains('|') || text.starts_with('_') || text.len() > PRINCIPAL_NAME_LEN_MAX)
@@ -140,7 +140,7 @@ impl Principal {
     pub fn from_subject(kind: PrincipalKind, subject: &str) -> Result<Self, PrincipalError> {
         // A subject that imitates a derived name must not get that name's roles.
         if let Some(principal) =
-            Self::new(kind, subject).ok().filter(|principal| !is_derived_from_subject(&principal.name))
+            Self::new(kind, subject).ok().filter(|principal| !is_hashed_oidc_subject_name(&principal.name))
         {
             return Ok(principal);
         }
@@ -154,22 +154,22 @@ impl Principal {
         {
             return Err(PrincipalError::QualifiedSubject(subject.to_owned()));
         }
-        let readable_max = PRINCIPAL_NAME_LEN_MAX - HASH_MARKER.len() - HASH_DIGITS;
+        let readable_max = PRINCIPAL_NAME_LEN_MAX - SUBJECT_HASH_SEPARATOR.len() - SUBJECT_HASH_HEX_DIGITS;
         let words: Vec<&str> = subject
             .split(|character: char| !character.is_ascii_alphanumeric())
             .filter(|word| !word.is_empty())
             .collect();
         let readable: String = words.join("-").chars().take(readable_max).collect();
         let readable = if readable.is_empty() { "user" } else { readable.as_str() };
-        let hash = HEXLOWER.encode(&Sha256::digest(subject.as_bytes())[..HASH_DIGITS / 2]);
-        Self::new(kind, &format!("{readable}{HASH_MARKER}{hash}"))
+        let hash = HEXLOWER.encode(&Sha256::digest(subject.as_bytes())[..SUBJECT_HASH_HEX_DIGITS / 2]);
+        Self::new(kind, &format!("{readable}{SUBJECT_HASH_SEPARATOR}{hash}"))
     }
 
     /// Parses a name or a subject that a user typed.
     fn from_user_input(kind: PrincipalKind, text: &str) -> Result<Self, PrincipalError> {
-        match text.strip_prefix(SUBJECT_PREFIX) {
+        match text.strip_prefix(OIDC_SUBJECT_PREFIX) {
             Some(subject) => Self::from_subject(kind, subject),
-            None if looks_like_subject(text) => Self::from_subject(kind, text),
+            None if looks_like_oidc_subject(text) => Self::from_subject(kind, text),
             None => Self::new(kind, text),
         }
     }
@@ -234,7 +234,8 @@ impl FromStr for Principal {
 
     fn from_str(text: &str) -> Result<Self, PrincipalError> {
         let text = text.trim();
-        let Some((kind, name)) = text.split_once('/').filter(|_| !text.starts_with(SUBJECT_PREFIX)) else {
+        let Some((kind, name)) = text.split_once('/').filter(|_| !text.starts_with(OIDC_SUBJECT_PREFIX))
+        else {
             return Self::from_user_input(PrincipalKind::Person, text);
         };
         let parsed_kind =
@@ -293,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn any_subject_has_its_own_name() {
+    fn every_oidc_subject_maps_to_a_distinct_principal_name() {
         let of = |subject: &str| Principal::from_subject(PrincipalKind::Person, subject);
         // The hash is the first half of `printf 'auth0|5f7c' | sha256sum`.
         let derived = of("auth0|5f7c").unwrap();

@@ -20,7 +20,7 @@ pub const PROPOSAL_CONTENT_BYTES_MAX: usize = 64 << 10;
 /// The maximum size of the reason, in bytes.
 pub const PROPOSAL_REASON_BYTES_MAX: usize = 500;
 /// The time after which a pending proposal expires.
-pub const EXPIRES_AFTER_MS: u64 = 3 * 24 * 3_600 * 1_000;
+pub const PROPOSAL_LIFETIME_MS: u64 = 3 * 24 * 3_600 * 1_000;
 
 /// Formats the message reporting that a request is awaiting approval as a proposal.
 pub fn pending_message(reason: &str, id: u64) -> String {
@@ -152,7 +152,7 @@ impl Proposal {
             content,
             by,
             made_at: at,
-            expires_at: at.saturating_add(EXPIRES_AFTER_MS),
+            expires_at: at.saturating_add(PROPOSAL_LIFETIME_MS),
             state: ProposalState::Waiting,
         }
     }
@@ -192,7 +192,7 @@ impl Proposal {
     }
 
     /// Removes the ledger's rejection reason, for viewers who may not see the customer concerned.
-    pub fn hide_reason(&mut self) {
+    pub fn redact_rejection_reason(&mut self) {
         if let ProposalState::Refused { why: reason, .. } = &mut self.state {
             reason.clear();
         }
@@ -295,7 +295,7 @@ impl Proposals {
     }
 
     /// Returns a proposal that can still be decided.
-    pub(crate) fn find_decidable(&self, id: u64, now: u64) -> Result<&Proposal, ProposalError> {
+    pub(crate) fn find_pending_proposal(&self, id: u64, now: u64) -> Result<&Proposal, ProposalError> {
         let proposal = self.get(id).ok_or(ProposalError::NotFound(id))?;
         match proposal.status_at(now) {
             // A proposal that was approved but not executed, because a node failed, can be approved again.

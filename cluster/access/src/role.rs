@@ -213,7 +213,7 @@ impl Role {
     }
 
     /// Returns the names of the roles that have a permission, for messages.
-    pub fn names_with_permission(permission: Permission) -> String {
+    pub fn role_names_with_permission(permission: Permission) -> String {
         let matching = Self::ALL.into_iter().filter(|role| role.permissions().has(permission));
         matching.map(Self::name).collect::<Vec<_>>().join(" or ")
     }

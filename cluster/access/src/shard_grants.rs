@@ -6,7 +6,7 @@
 //!
 //! **Invariants.** The grants change only through [`ShardGrants::apply`], and applying an update twice has no
 //! effect. Once enforcement is on, it stays on. A ledger copied from another shard never authorises with that
-//! shard's grants; see [`ShardGrants::is_current_for`].
+//! shard's grants; see [`ShardGrants::has_complete_grants_for_shard`].
 
 use crate::allowed_sums::{DailyLimitCommand, DailyLimitResponse, DailyLimitUsageByPerson};
 use crate::check::{AccessDenial, ApprovalRole, EffectivePermissions, PermissionTable};
@@ -111,7 +111,7 @@ struct ShardGrantsState {
 }
 
 /// Maximum number of customers remembered as having teller-set limits.
-const TELLER_LIMITED_CUSTOMERS_MAX: usize = 1_024;
+const TELLER_SET_LIMITS_MAX: usize = 1_024;
 
 /// A shard's grants. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -177,13 +177,13 @@ impl ShardGrants {
     }
 
     /// Returns whether anything not granted is denied.
-    pub fn is_closed(&self) -> bool {
+    pub fn is_enforced(&self) -> bool {
         self.kept.is_closed
     }
 
     /// Returns whether this shard's own log has supplied the complete grants. False shortly after the ledger
     /// was copied from another shard.
-    pub fn is_current_for(&self, shard: u32) -> bool {
+    pub fn has_complete_grants_for_shard(&self, shard: u32) -> bool {
         self.kept.shard == shard
     }
 
@@ -193,7 +193,7 @@ impl ShardGrants {
     }
 
     /// Returns the person behind a principal, who may also have other names.
-    pub fn person_behind<'a>(&'a self, principal: &'a Principal) -> &'a Principal {
+    pub fn resolve_person_alias<'a>(&'a self, principal: &'a Principal) -> &'a Principal {
         self.kept.entitled.get(principal).and_then(|entitled| entitled.person.as_ref()).unwrap_or(principal)
     }
 
@@ -207,7 +207,7 @@ impl ShardGrants {
     pub fn accountable_person<'a>(&'a self, requesters: &'a RequesterAndApprover) -> Option<&'a Principal> {
         let principal = requesters.released_by.as_ref().or(requesters.requester.as_ref())?;
         let has_daily_limit = self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit);
-        has_daily_limit.then(|| self.person_behind(principal))
+        has_daily_limit.then(|| self.resolve_person_alias(principal))
     }
 
     /// Returns the amounts that people have moved without approval.
@@ -216,7 +216,7 @@ impl ShardGrants {
     }
 
     /// Returns the moved amounts for updating.
-    pub fn moved_mut(&mut self) -> &mut DailyTotals {
+    pub fn unapproved_daily_totals_mut(&mut self) -> &mut DailyTotals {
         &mut self.kept.moved
     }
 
@@ -226,23 +226,23 @@ impl ShardGrants {
     }
 
     /// Applies a command that concerns those allowances.
-    pub fn apply_sum_command(&mut self, day: i32, command: DailyLimitCommand) -> DailyLimitResponse {
+    pub fn apply_daily_limit_command(&mut self, day: i32, command: DailyLimitCommand) -> DailyLimitResponse {
         let moved = &self.kept.moved;
         self.kept.allowed.apply(day, command, |person| moved.totals_of(person, day).to_vec())
     }
 
     /// Returns whether a teller set the limits of a customer who previously had none, in which case a teller
     /// may lift them.
-    pub fn is_limited_by_teller(&self, customer: u128) -> bool {
+    pub fn has_teller_set_limits(&self, customer: u128) -> bool {
         self.kept.limited_by_tellers.contains(&customer)
     }
 
     /// Records that a customer's limits were set, and whether they now count as teller-set.
-    pub fn record_limits(&mut self, customer: u128, by_teller: bool) {
+    pub fn record_limit_setter(&mut self, customer: u128, by_teller: bool) {
         let customers = &mut self.kept.limited_by_tellers;
         customers.retain(|known| *known != customer);
         if by_teller {
-            if customers.len() >= TELLER_LIMITED_CUSTOMERS_MAX {
+            if customers.len() >= TELLER_SET_LIMITS_MAX {
                 customers.remove(0);
             }
             customers.push(customer);
@@ -258,7 +258,12 @@ impl ShardGrants {
         requesters: &RequesterAndApprover,
         check: impl Fn(&PermissionTable, Option<&Principal>, ApprovalRole) -> Result<(), AccessDenial>,
     ) -> Result<(), AccessDenial> {
-        authorize_requesters(&self.holders, |principal| self.person_behind(principal), requesters, check)
+        authorize_requesters(
+            &self.holders,
+            |principal| self.resolve_person_alias(principal),
+            requesters,
+            check,
+        )
     }
 }
 

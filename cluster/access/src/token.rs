@@ -10,7 +10,7 @@
 
 use crate::Principal;
 use crate::principal::{PrincipalError, PrincipalKind};
-use crate::verifier::RING;
+use crate::verifier::RING_CRYPTO_PROVIDER;
 use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, JwkSet, KeyAlgorithm, PublicKeyUse};
 use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header, get_current_timestamp};
@@ -137,15 +137,15 @@ impl TokenValidator {
     /// # Errors
     /// Returns an error if the text is not a key set or has no usable key.
     pub fn new(config: TokenConfig, keys: &str) -> Result<Self, KeySetError> {
-        let issuer = Self::awaiting_keys(config);
+        let issuer = Self::new_without_keys(config);
         issuer.set_keys(keys)?;
         Ok(issuer)
     }
 
     /// Creates a validator that rejects all tokens until it is given keys.
-    pub fn awaiting_keys(config: TokenConfig) -> Self {
+    pub fn new_without_keys(config: TokenConfig) -> Self {
         // Fails only if another issuer in this process has already installed the same provider.
-        let _installed = RING.install_default();
+        let _installed = RING_CRYPTO_PROVIDER.install_default();
         Self { config, keys: RwLock::default(), cache: Mutex::default() }
     }
 

@@ -9,19 +9,19 @@ use ring::signature::{
 };
 
 /// The crypto provider for `jsonwebtoken`.
-pub(crate) static RING: CryptoProvider = CryptoProvider {
-    signer_factory: no_signer,
+pub(crate) static RING_CRYPTO_PROVIDER: CryptoProvider = CryptoProvider {
+    signer_factory: unsupported_signer_factory,
     verifier_factory: build_jwt_verifier,
     key_utils: KeyUtils::new_unimplemented(),
 };
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "the library requires this function signature")]
-fn no_signer(_algorithm: &Algorithm, _key: &EncodingKey) -> Result<Box<dyn JwtSigner>> {
+fn unsupported_signer_factory(_algorithm: &Algorithm, _key: &EncodingKey) -> Result<Box<dyn JwtSigner>> {
     Err(ErrorKind::UnsupportedAlgorithm.into())
 }
 
 /// The method for verifying a signature.
-enum SignatureCheck {
+enum SignatureVerificationMethod {
     PublicKey(&'static dyn VerificationAlgorithm),
     Rsa(&'static RsaParameters),
 }
@@ -29,25 +29,25 @@ enum SignatureCheck {
 /// Returns the verification method for an algorithm. Returns `None` for shared-secret algorithms, because the
 /// verifier could then also sign.
 #[allow(clippy::wildcard_enum_match_arm, reason = "the library may add algorithms, which are not accepted")]
-fn verification_method(algorithm: Algorithm) -> Option<SignatureCheck> {
+fn verification_method(algorithm: Algorithm) -> Option<SignatureVerificationMethod> {
     Some(match algorithm {
         Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512 => return None,
-        Algorithm::ES256 => SignatureCheck::PublicKey(&signature::ECDSA_P256_SHA256_FIXED),
-        Algorithm::ES384 => SignatureCheck::PublicKey(&signature::ECDSA_P384_SHA384_FIXED),
-        Algorithm::EdDSA => SignatureCheck::PublicKey(&signature::ED25519),
-        Algorithm::RS256 => SignatureCheck::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
-        Algorithm::RS384 => SignatureCheck::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
-        Algorithm::RS512 => SignatureCheck::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
-        Algorithm::PS256 => SignatureCheck::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
-        Algorithm::PS384 => SignatureCheck::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
-        Algorithm::PS512 => SignatureCheck::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
+        Algorithm::ES256 => SignatureVerificationMethod::PublicKey(&signature::ECDSA_P256_SHA256_FIXED),
+        Algorithm::ES384 => SignatureVerificationMethod::PublicKey(&signature::ECDSA_P384_SHA384_FIXED),
+        Algorithm::EdDSA => SignatureVerificationMethod::PublicKey(&signature::ED25519),
+        Algorithm::RS256 => SignatureVerificationMethod::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
+        Algorithm::RS384 => SignatureVerificationMethod::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
+        Algorithm::RS512 => SignatureVerificationMethod::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
+        Algorithm::PS256 => SignatureVerificationMethod::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
+        Algorithm::PS384 => SignatureVerificationMethod::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
+        Algorithm::PS512 => SignatureVerificationMethod::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
         _newer => return None,
     })
 }
 
 struct RingVerifier {
     algorithm: Algorithm,
-    method: SignatureCheck,
+    method: SignatureVerificationMethod,
     key: DecodingKeyKind,
 }
 
@@ -61,13 +61,15 @@ fn build_jwt_verifier(algorithm: &Algorithm, key: &DecodingKey) -> Result<Box<dy
 impl Verifier<Vec<u8>> for RingVerifier {
     fn verify(&self, message: &[u8], signature: &Vec<u8>) -> std::result::Result<(), Error> {
         let result = match (&self.method, &self.key) {
-            (SignatureCheck::PublicKey(algorithm), DecodingKeyKind::SecretOrDer(key)) => {
+            (SignatureVerificationMethod::PublicKey(algorithm), DecodingKeyKind::SecretOrDer(key)) => {
                 UnparsedPublicKey::new(*algorithm, key).verify(message, signature)
             }
-            (SignatureCheck::Rsa(parameters), DecodingKeyKind::RsaModulusExponent { n, e }) => {
+            (SignatureVerificationMethod::Rsa(parameters), DecodingKeyKind::RsaModulusExponent { n, e }) => {
                 RsaPublicKeyComponents { n, e }.verify(parameters, message, signature)
             }
-            (SignatureCheck::PublicKey(_) | SignatureCheck::Rsa(_), _) => return Err(Error::new()),
+            (SignatureVerificationMethod::PublicKey(_) | SignatureVerificationMethod::Rsa(_), _) => {
+                return Err(Error::new());
+            }
         };
         result.map_err(|_| Error::new())
     }

@@ -53,7 +53,7 @@ fn entries_are_found_by_principal_operation_and_time() {
 }
 
 #[test]
-fn a_customer_is_found_in_closed_files_and_the_open_one() {
+fn audit_search_by_customer_covers_rotated_and_active_files() {
     let dir = tempfile::tempdir().unwrap();
     let limits = AuditFileLimits { file_bytes: 2_000, files: 100 };
     let log = AuditLog::open(dir.path(), limits).unwrap();

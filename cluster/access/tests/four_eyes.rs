@@ -3,8 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_access::access::AccessCommand;
-use fen_access::check::{ApprovalRole, EventAttributes, ScopeCoverage};
-use fen_access::proposal::{EXPIRES_AFTER_MS, PENDING_PROPOSALS_MAX, PROPOSAL_CONTENT_BYTES_MAX};
+use fen_access::check::{ApprovalRole, EventAttributes, ScopeCheckResult};
+use fen_access::proposal::{PENDING_PROPOSALS_MAX, PROPOSAL_CONTENT_BYTES_MAX, PROPOSAL_LIFETIME_MS};
 use fen_access::role::Permission;
 use fen_access::{
     AccessChange, AccessChangeError, AccessControl, AccessDenial, EnforcementMode, Operation, Principal,
@@ -96,7 +96,7 @@ fn enforcement_requires_two_security_officers() {
 }
 
 #[test]
-fn enforced_grants_need_approval_and_keep_two_officers() {
+fn role_changes_need_approval_and_two_security_officers_must_remain() {
     let mut access = with_enforced_grants();
     let request = grant("clerk-2", Role::Teller, Scope::default());
     let unapproved = change(&mut access, order(request.clone(), "sun", 3, None));
@@ -193,7 +193,7 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
     assert_ne!(other.approval_hash(), proposal.approval_hash());
     assert_eq!(approve(&mut access, &other, "he", 12), Err(ProposalError::HashMismatch(other.id).into()));
     assert!(approve(&mut access, &proposal, "clerk-1", 12).unwrap_err().to_string().contains("loan_officer"));
-    let late = approve(&mut access, &proposal, "he", 10 + EXPIRES_AFTER_MS);
+    let late = approve(&mut access, &proposal, "he", 10 + PROPOSAL_LIFETIME_MS);
     assert_eq!(late, Err(ProposalError::Finished { id: proposal.id, status: "expired" }.into()));
     let withdraw = |id, by: &str| AccessChange::Withdraw { id, by: principal(by), at: 13 };
     assert!(change(&mut access, withdraw(proposal.id, "clerk-1")).is_err());
@@ -244,9 +244,9 @@ fn grant_is_limited_to_its_scope() {
         let powers = access.authorize(Some(&principal("clerk-1")), Operation::CreateTransfers).unwrap();
         powers.covers(Permission::Pay, &EventAttributes { ledger, amount, ..EventAttributes::default() })
     };
-    assert_eq!(covers(&access, 156, 5_000_000), ScopeCoverage::Covered);
-    assert_eq!(covers(&access, 156, 5_000_001), ScopeCoverage::AboveLimit(5_000_000));
-    assert_eq!(covers(&access, 840, 1), ScopeCoverage::LedgerOutOfScope);
+    assert_eq!(covers(&access, 156, 5_000_000), ScopeCheckResult::Covered);
+    assert_eq!(covers(&access, 156, 5_000_001), ScopeCheckResult::AboveLimit(5_000_000));
+    assert_eq!(covers(&access, 840, 1), ScopeCheckResult::LedgerOutOfScope);
     let events = [(156, 9_000_000), (840, 1)].map(|(ledger, amount)| EventAttributes {
         ledger,
         amount,
@@ -271,10 +271,10 @@ fn grant_is_limited_to_its_scope() {
     // A second role adds to the first. Granting the same role again replaces it.
     let dollars = Scope { ledgers: [840].into(), ..Scope::default() };
     change(&mut access, order(grant("clerk-1", Role::Releaser, dollars), "sun", 2, None)).unwrap();
-    assert_eq!(covers(&access, 840, u128::MAX), ScopeCoverage::Covered);
+    assert_eq!(covers(&access, 840, u128::MAX), ScopeCheckResult::Covered);
     let more = Scope { up_to: Some(9_000_000), ..yuan };
     change(&mut access, order(grant("clerk-1", Role::Teller, more), "sun", 3, None)).unwrap();
-    assert_eq!(covers(&access, 156, 9_000_000), ScopeCoverage::Covered);
+    assert_eq!(covers(&access, 156, 9_000_000), ScopeCheckResult::Covered);
     // Each event in a batch is authorised independently of earlier events.
     let batch = [(156, 9_000_000), (840, u128::MAX), (156, 1), (840, 1), (156, 9_000_001), (0, 1)];
     let batch =

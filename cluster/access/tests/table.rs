@@ -21,7 +21,7 @@ fn access_with_role(role: Role) -> (AccessControl, Principal) {
 }
 
 #[test]
-fn every_operation_as_every_role() {
+fn each_role_is_authorized_as_in_the_permission_table() {
     let lines = PERMISSION_TABLE.split_once("A G E\n").unwrap().1.lines();
     let lines: Vec<Vec<&str>> = lines.map(|line| line.split_whitespace().collect()).collect();
     assert_eq!(lines.len(), Operation::ALL.len(), "each operation has one line");

@@ -6,16 +6,17 @@ use crate::services::new_cluster_client;
 use crate::{MESSAGE_BYTES_MAX, wire};
 
 /// The cluster directory, including the payment file registry, is sent in a single message.
-const DIRECTORY_BYTES_MAX: usize = 1 << 30;
+const CLUSTER_DIRECTORY_BYTES_MAX: usize = 1 << 30;
 
 impl Client {
     /// Takes a point-in-time snapshot of all shards, which stays readable for a limited time.
     pub async fn begin_backup(&self) -> Result<wire::BackupReply, ClientError> {
         let call = |channel| async move {
-            let mut cluster = new_cluster_client(channel).max_decoding_message_size(DIRECTORY_BYTES_MAX);
+            let mut cluster =
+                new_cluster_client(channel).max_decoding_message_size(CLUSTER_DIRECTORY_BYTES_MAX);
             cluster.begin_backup(wire::BackupRequest {}).await
         };
-        self.call_long(call).await
+        self.call_with_long_timeout(call).await
     }
 
     /// Reads a chunk of a shard's snapshot. Rejected if the snapshot has expired; in that case start again,

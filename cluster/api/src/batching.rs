@@ -27,7 +27,7 @@ const BATCHED_EVENTS_MAX: usize = 256;
 /// How long the queue waits for the request in flight.
 const QUEUE_DELAY_MAX: Duration = Duration::from_millis(50);
 /// How long merging stays off after a merged request has failed.
-const MERGE_PAUSE: Duration = Duration::from_secs(5);
+const MERGE_BACKOFF_AFTER_FAILURE: Duration = Duration::from_secs(5);
 
 /// The results of a request.
 #[derive(PartialEq, Eq, Debug)]
@@ -44,11 +44,11 @@ pub trait BatchSender: Clone + Send + Sync + 'static {
     fn batcher(&self) -> &Batcher;
 
     /// Makes one attempt to send the events of several calls.
-    fn send_merged(&self, transfers: &[Transfer]) -> impl Future<Output = MergedAttempt> + Send;
+    fn send_merged(&self, transfers: &[Transfer]) -> impl Future<Output = MergedRequestOutcome> + Send;
 }
 
 /// The outcome of [`BatchSender::send_merged`].
-pub enum MergedAttempt {
+pub enum MergedRequestOutcome {
     /// Every event has a result.
     Succeeded(SubmissionResults),
     /// The events may have been applied.
@@ -127,11 +127,11 @@ impl CallQueue {
     }
 
     /// Estimates the number of calls in the next request. Must run before the callers of the last one return.
-    fn update_expected(&mut self) {
+    fn update_expected_call_count(&mut self) {
         self.expected = self.batching_delay.expected(self.calls.len());
     }
 
-    fn is_complete(&self) -> bool {
+    fn has_all_expected_calls(&self) -> bool {
         self.calls.len() >= self.expected
     }
 }
@@ -143,11 +143,11 @@ impl Batcher {
 
     /// Records that a call which was sent alone has its response, and lets the next request start.
     pub fn record_response(&self, in_flight: InFlightGuard) {
-        self.lock_queue().update_expected();
+        self.lock_queue().update_expected_call_count();
         drop(in_flight);
     }
 
-    fn is_paused(&self) -> bool {
+    fn is_merging_paused(&self) -> bool {
         self.lock_queue().paused_until.is_some_and(|until| Instant::now() < until)
     }
 }
@@ -161,7 +161,7 @@ fn can_batch(transfers: &[Transfer]) -> bool {
 
 /// Sends one call together with concurrent ones if that cannot change its result, or else leaves it to the caller.
 pub async fn dispatch(sender: &impl BatchSender, transfers: &[Transfer]) -> DispatchOutcome {
-    if can_batch(transfers) && !sender.batcher().is_paused() {
+    if can_batch(transfers) && !sender.batcher().is_merging_paused() {
         enqueue(sender, transfers).await.unwrap_or(DispatchOutcome::Unmerged { was_sent: true })
     } else {
         DispatchOutcome::Unmerged { was_sent: false }
@@ -173,7 +173,7 @@ fn enqueue(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::Receiv
     let needs_dispatcher = {
         let mut queue = client.batcher().lock_queue();
         queue.calls.push_back(QueuedCall { events: transfers.to_vec(), dispatch });
-        if queue.is_complete() {
+        if queue.has_all_expected_calls() {
             client.batcher().complete.notify_one();
         }
         !std::mem::replace(&mut queue.has_dispatcher, true)
@@ -190,7 +190,7 @@ async fn run_batcher(client: impl BatchSender) {
     let batcher = client.batcher();
     loop {
         let deadline = Instant::now() + BATCHING_DELAY_TIMEOUT;
-        while !batcher.lock_queue().is_complete() {
+        while !batcher.lock_queue().has_all_expected_calls() {
             if tokio::time::timeout_at(deadline, batcher.complete.notified()).await.is_err() {
                 break;
             }
@@ -222,15 +222,15 @@ async fn run_batcher(client: impl BatchSender) {
 async fn merge(client: &impl BatchSender, calls: Vec<QueuedCall>) {
     let events: Vec<Transfer> = calls.iter().flat_map(|call| &call.events).copied().collect();
     let was_sent = match client.send_merged(&events).await {
-        MergedAttempt::Succeeded(submitted) if submitted.results.len() == events.len() => {
-            client.batcher().lock_queue().update_expected();
+        MergedRequestOutcome::Succeeded(submitted) if submitted.results.len() == events.len() => {
+            client.batcher().lock_queue().update_expected_call_count();
             return distribute_results(calls, &submitted);
         }
-        MergedAttempt::Succeeded(_) | MergedAttempt::Failed => {
-            client.batcher().lock_queue().paused_until = Some(Instant::now() + MERGE_PAUSE);
+        MergedRequestOutcome::Succeeded(_) | MergedRequestOutcome::Failed => {
+            client.batcher().lock_queue().paused_until = Some(Instant::now() + MERGE_BACKOFF_AFTER_FAILURE);
             true
         }
-        MergedAttempt::NotSent => false,
+        MergedRequestOutcome::NotSent => false,
     };
     for call in calls {
         call.finish(DispatchOutcome::Unmerged { was_sent });

@@ -11,7 +11,7 @@ use std::time::Duration;
 pub const BATCHING_DELAY_TIMEOUT: Duration = Duration::from_millis(1);
 
 /// Maximum back-off exponent: after this many consecutive misses, only one batch in 2 to this power waits.
-const MISSES_MAX: u32 = 10;
+const BACKOFF_EXPONENT_MAX: u32 = 10;
 
 /// Decides whether to wait briefly for more commands to send in the same batch.
 #[derive(Default, Debug)]
@@ -37,7 +37,7 @@ impl BatchingDelay {
     pub fn record_sent(&mut self, count: usize, expected: usize) {
         self.last_batch_size = count;
         if count < expected {
-            self.misses = (self.misses + 1).min(MISSES_MAX);
+            self.misses = (self.misses + 1).min(BACKOFF_EXPONENT_MAX);
             self.waits_to_skip = (1 << self.misses) - 1;
         } else if expected > 0 {
             self.misses = 0;

@@ -33,7 +33,7 @@ impl Client {
         to: &str,
     ) -> Result<Vec<wire::MemberArchived>, ClientError> {
         let message = wire::ArchiveToRequest { before: before.get(), to: to.to_owned() };
-        Ok(call!(self.call_long, new_cluster_client.archive_to(message)).await?.members)
+        Ok(call!(self.call_with_long_timeout, new_cluster_client.archive_to(message)).await?.members)
     }
 
     /// Posts transfers and returns each outcome with the balances of both accounts immediately after it.

@@ -13,7 +13,7 @@ pub(crate) use retry::is_retryable;
 
 use crate::batching::Batcher;
 use crate::error::ClientError;
-use crate::liveness::FirstContact;
+use crate::liveness::FirstContactTimeout;
 use crate::nodes::NodePool;
 use crate::security::ClientSecurity;
 use crate::token::Token;
@@ -95,7 +95,7 @@ struct SharedClientState {
     follows_leader: bool,
     nodes: Mutex<NodePool>,
     batcher: Batcher,
-    first_response: FirstContact,
+    first_response: FirstContactTimeout,
     on_stale_response: Option<fn(Duration)>,
 }
 
@@ -130,7 +130,7 @@ impl Client {
         follows_leader: bool,
     ) -> Self {
         let (nodes, batcher, first_response) =
-            (Mutex::new(nodes), Batcher::default(), FirstContact::default());
+            (Mutex::new(nodes), Batcher::default(), FirstContactTimeout::default());
         let (reason, on_stale_response) = (None, None);
         let shared = SharedClientState {
             options,
@@ -175,7 +175,7 @@ impl Client {
     #[must_use]
     pub fn with_unreachable_timeout(mut self, timeout: Duration) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
-            shared.first_response = FirstContact::with_timeout(timeout);
+            shared.first_response = FirstContactTimeout::with_timeout(timeout);
         }
         self
     }

@@ -39,7 +39,7 @@ pub fn name(group: u32) -> String {
 
 /// Returns the prefix of the message with which a node reports that its replica of a group has stopped.
 pub fn has_stopped(group: u32) -> String {
-    compat_0_2_0_3::stopped_prefix(group)
+    compat_0_2_0_3::stopped_replica_message_prefix(group)
 }
 
 /// Returns a node's message about its stopped replica of a group, if any.
@@ -100,13 +100,13 @@ impl ClusterStatus {
             has_left: unknown_count > known_count,
             ..Self::default()
         };
-        status.forget_dead_leaders();
+        status.clear_unresponsive_leaders();
         status
     }
 
     /// Followers name their last leader until they elect another. A leader that does not respond counts only
     /// if its group still commits, in which case only its client address is unreachable.
-    fn forget_dead_leaders(&mut self) {
+    fn clear_unresponsive_leaders(&mut self) {
         let probes = self.healths.iter().flat_map(|health| &health.groups);
         let committing: BTreeSet<u32> =
             probes.filter(|probe| probe.fault.is_empty()).map(|probe| probe.group).collect();
@@ -190,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn leader_view_is_used_and_weakest_group_bounds_spare_nodes() {
+    fn fault_tolerance_is_that_of_the_weakest_group_as_its_leader_reports() {
         let group = |group, leader, lags: &[u64]| wire::GroupStatus {
             group,
             leader,

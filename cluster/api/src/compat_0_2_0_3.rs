@@ -6,21 +6,22 @@
 
 use fen_connection::ErrorCode;
 
-const PROPOSAL_MARKER: &str = "; it waits as proposal ";
+const PENDING_PROPOSAL_PHRASE: &str = "; it waits as proposal ";
 const NEEDS_APPROVAL_SUFFIX: &str = ": a second person has to release it";
-const DENIAL_MARKERS: [&str; 2] = ["lacks the role", "does not reach"];
+const ACCESS_DENIED_PHRASES: [&str; 2] = ["lacks the role", "does not reach"];
 const UNKNOWN_COMMAND_PREFIX: &str = "invalid access command: unknown variant";
-const CLEARING_PREFIX: &str = "clearing account ";
+const CLEARING_ERROR_PREFIX: &str = "clearing account ";
 
 /// Returns the code of a rejection that arrived without one, or `default` if the message has no marker.
 pub fn rejection_code(message: &str, default: ErrorCode) -> ErrorCode {
-    let proposal =
-        message.split_once(PROPOSAL_MARKER).and_then(|(_, rest)| rest.split(':').next()?.parse().ok());
+    let proposal = message
+        .split_once(PENDING_PROPOSAL_PHRASE)
+        .and_then(|(_, rest)| rest.split(':').next()?.parse().ok());
     if let Some(proposal) = proposal {
         ErrorCode::AwaitingApproval { proposal }
     } else if message.ends_with(NEEDS_APPROVAL_SUFFIX) {
         ErrorCode::ApprovalRequired
-    } else if DENIAL_MARKERS.iter().any(|marker| message.contains(marker)) {
+    } else if ACCESS_DENIED_PHRASES.iter().any(|marker| message.contains(marker)) {
         ErrorCode::PermissionDenied
     } else if message.starts_with(UNKNOWN_COMMAND_PREFIX) {
         ErrorCode::Unsupported
@@ -30,7 +31,7 @@ pub fn rejection_code(message: &str, default: ErrorCode) -> ErrorCode {
 }
 
 /// Returns the prefix of the entry in `HealthReply::refusals` that reports a stopped replica of a group.
-pub(crate) fn stopped_prefix(group: u32) -> String {
+pub(crate) fn stopped_replica_message_prefix(group: u32) -> String {
     if group == 0 {
         "directory has stopped there".to_owned()
     } else {
@@ -40,7 +41,7 @@ pub(crate) fn stopped_prefix(group: u32) -> String {
 
 /// Returns whether an entry of `HealthReply::refusals` reports a stopped replica of this group.
 pub(crate) fn is_stopped_replica(entry: &str, group: u32) -> bool {
-    entry.starts_with(&stopped_prefix(group))
+    entry.starts_with(&stopped_replica_message_prefix(group))
 }
 
 /// Encodes an entry of `HealthReply::refused` so that it starts with the rejected node, whatever the reason.
@@ -55,12 +56,12 @@ pub(crate) fn rejected_node(entry: &str) -> Option<u64> {
 
 /// Returns the start of an entry of `VerifyReply::faults` that reports an unbalanced clearing account.
 pub fn clearing_error_prefix(account: u128) -> String {
-    format!("{CLEARING_PREFIX}{account}")
+    format!("{CLEARING_ERROR_PREFIX}{account}")
 }
 
 /// Returns whether an entry of `VerifyReply::faults` reports an unbalanced clearing account.
 pub fn is_clearing_error(entry: &str) -> bool {
-    entry.starts_with(CLEARING_PREFIX)
+    entry.starts_with(CLEARING_ERROR_PREFIX)
 }
 
 #[cfg(test)]

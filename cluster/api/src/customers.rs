@@ -3,12 +3,13 @@
 use crate::network::Network;
 use fen_connection::ConnectionError;
 use fen_customers::{
-    ClusterRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, EntryPage, export_bucket,
+    ClusterCustomerRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, EntryPage,
+    export_bucket,
 };
 use serde_json::{Value, json};
 
 /// Export cursors from this value on count the buckets of a node of release 0.3.0, which has no paged export.
-const BUCKET_CURSORS: usize = 1 << 24;
+const LEGACY_BUCKET_CURSOR_BASE: usize = 1 << 24;
 
 #[allow(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
 fn malformed_json_error(error: serde_json::Error) -> ConnectionError {
@@ -16,7 +17,7 @@ fn malformed_json_error(error: serde_json::Error) -> ConnectionError {
 }
 
 impl Network {
-    fn request_customers(&self, request: &Value) -> Result<Value, ConnectionError> {
+    fn send_customer_file_request(&self, request: &Value) -> Result<Value, ConnectionError> {
         let command = json!({ "customers": request }).to_string();
         let reply = self.block_on(crate::with_code(self.client().access(&command)))?;
         let mut reply: Value = serde_json::from_str(&reply).map_err(malformed_json_error)?;
@@ -26,12 +27,15 @@ impl Network {
 
 impl CustomerFile for Network {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
-        serde_json::from_value(self.request_customers(&json!(request))?).map_err(malformed_json_error)
+        serde_json::from_value(self.send_customer_file_request(&json!(request))?)
+            .map_err(malformed_json_error)
     }
 
     fn search(&self, text: &str, limit: usize) -> Result<CustomerMatches, ConnectionError> {
-        let response =
-            self.request_customers(&json!(ClusterRequest::Search { text: text.to_owned(), limit }));
+        let response = self.send_customer_file_request(&json!(ClusterCustomerRequest::Search {
+            text: text.to_owned(),
+            limit
+        }));
         if matches!(response, Err(ConnectionError::Rejected(_))) {
             // A node of release 0.3.0 does not know the request, and holds all customers.
             let file: &dyn CustomerFile = self;
@@ -44,13 +48,13 @@ impl CustomerFile for Network {
     }
 
     fn export(&self, cursor: usize) -> Result<EntryPage, ConnectionError> {
-        if cursor < BUCKET_CURSORS {
-            let response = self.request_customers(&json!(ClusterRequest::Export(cursor)));
+        if cursor < LEGACY_BUCKET_CURSOR_BASE {
+            let response = self.send_customer_file_request(&json!(ClusterCustomerRequest::Export(cursor)));
             if cursor > 0 || !matches!(response, Err(ConnectionError::Rejected(_))) {
                 return serde_json::from_value(response?).map_err(malformed_json_error);
             }
         }
-        let page = export_bucket(self, cursor.saturating_sub(BUCKET_CURSORS))?;
-        Ok(EntryPage { next: page.next.map(|bucket| bucket + BUCKET_CURSORS), ..page })
+        let page = export_bucket(self, cursor.saturating_sub(LEGACY_BUCKET_CURSOR_BASE))?;
+        Ok(EntryPage { next: page.next.map(|bucket| bucket + LEGACY_BUCKET_CURSOR_BASE), ..page })
     }
 }

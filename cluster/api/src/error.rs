@@ -3,7 +3,9 @@
 //! Programs match [`ClientError`] exhaustively, so its variants cannot gain a field for the code. The client
 //! records the code in a task-local scope instead, and [`with_code`] returns it together with the error.
 
-use crate::{ERROR_CODE_KEY, PROPOSAL_KEY, SHARD_KEY, compat_0_2_0_3};
+use crate::{
+    ERROR_CODE_METADATA_KEY, PROPOSAL_ID_METADATA_KEY, UNAVAILABLE_SHARD_METADATA_KEY, compat_0_2_0_3,
+};
 pub use fen_connection::ErrorCode;
 use std::cell::RefCell;
 use thiserror::Error;
@@ -69,17 +71,17 @@ tokio::task_local! {
 pub fn with_code<T>(
     call: impl Future<Output = Result<T, ClientError>>,
 ) -> impl Future<Output = Result<T, CodedError>> {
-    record_codes(futures_util::TryFutureExt::map_err(call, CodedError::from))
+    with_error_code_scope(futures_util::TryFutureExt::map_err(call, CodedError::from))
 }
 
 /// Runs work that makes many calls. Inside it, `CodedError::from` finds the code of the call that failed last.
 /// Tasks that the work spawns need their own scope.
-pub fn record_codes<F: Future>(work: F) -> impl Future<Output = F::Output> {
+pub fn with_error_code_scope<F: Future>(work: F) -> impl Future<Output = F::Output> {
     LAST_ERROR.scope(RefCell::default(), work)
 }
 
-/// Like [`record_codes`], for a thread that blocks on its calls.
-pub fn record_codes_blocking<T>(work: impl FnOnce() -> T) -> T {
+/// Like [`with_error_code_scope`], for a thread that blocks on its calls.
+pub fn with_error_code_scope_blocking<T>(work: impl FnOnce() -> T) -> T {
     LAST_ERROR.sync_scope(RefCell::default(), work)
 }
 
@@ -119,7 +121,7 @@ impl ClientError {
     }
 
     /// Records the error's code in the current scope, if there is one.
-    pub(crate) fn recorded_as(self, code: ErrorCode) -> Self {
+    pub(crate) fn record_error_code(self, code: ErrorCode) -> Self {
         let _outside_a_scope =
             LAST_ERROR.try_with(|last| last.replace(Some(CodedError { code, error: self.clone() })));
         self
@@ -127,17 +129,17 @@ impl ClientError {
 
     /// Converts a status that a retry cannot change.
     pub(crate) fn from_rejection(status: &Status) -> Self {
-        Self::Refused(status.message().to_owned()).recorded_as(error_code_of(status))
+        Self::Refused(status.message().to_owned()).record_error_code(error_code_of(status))
     }
 }
 
 /// Returns the code that a status carries, or else the one that its gRPC status and message imply.
 pub(crate) fn error_code_of(status: &Status) -> ErrorCode {
     let text = |key: &str| status.metadata().get(key).and_then(|value| value.to_str().ok());
-    let proposal = text(PROPOSAL_KEY).and_then(|id| id.parse().ok());
-    let shard = text(SHARD_KEY).and_then(|shard| shard.parse().ok());
+    let proposal = text(PROPOSAL_ID_METADATA_KEY).and_then(|id| id.parse().ok());
+    let shard = text(UNAVAILABLE_SHARD_METADATA_KEY).and_then(|shard| shard.parse().ok());
     let by_status = default_code(status.code());
-    match text(ERROR_CODE_KEY) {
+    match text(ERROR_CODE_METADATA_KEY) {
         Some(name) => ErrorCode::from_parts(name, proposal, shard).unwrap_or(by_status),
         None if matches!(by_status, ErrorCode::InvalidRequest | ErrorCode::PermissionDenied) => {
             compat_0_2_0_3::rejection_code(status.message(), by_status)
@@ -176,7 +178,7 @@ pub use self::ClientError as ClientFault;
 mod tests {
     use super::*;
 
-    const RELEASED_APPROVAL_MESSAGE: &str =
+    const LEGACY_NEEDS_APPROVAL_MESSAGE: &str =
         "write_off: a second person has to release it; it waits as proposal 9: fen approve 9";
 
     fn permission_denied_status(message: &str, metadata: &[(&'static str, &'static str)]) -> Status {
@@ -189,15 +191,15 @@ mod tests {
 
     #[test]
     fn code_takes_precedence_over_the_message() {
-        let awaiting = [(ERROR_CODE_KEY, "awaiting_approval"), (PROPOSAL_KEY, "7")];
-        for message in ["", RELEASED_APPROVAL_MESSAGE] {
+        let awaiting = [(ERROR_CODE_METADATA_KEY, "awaiting_approval"), (PROPOSAL_ID_METADATA_KEY, "7")];
+        for message in ["", LEGACY_NEEDS_APPROVAL_MESSAGE] {
             assert_eq!(
                 error_code_of(&permission_denied_status(message, &awaiting)),
                 ErrorCode::AwaitingApproval { proposal: 7 }
             );
             for name in ["permission_denied", "of_a_later_release", "awaiting_approval"] {
                 assert_eq!(
-                    error_code_of(&permission_denied_status(message, &[(ERROR_CODE_KEY, name)])),
+                    error_code_of(&permission_denied_status(message, &[(ERROR_CODE_METADATA_KEY, name)])),
                     ErrorCode::PermissionDenied
                 );
             }
@@ -205,9 +207,9 @@ mod tests {
     }
 
     #[test]
-    fn responses_of_released_nodes_are_decoded() {
+    fn error_responses_of_earlier_releases_are_decoded() {
         assert_eq!(
-            error_code_of(&permission_denied_status(RELEASED_APPROVAL_MESSAGE, &[])),
+            error_code_of(&permission_denied_status(LEGACY_NEEDS_APPROVAL_MESSAGE, &[])),
             ErrorCode::AwaitingApproval { proposal: 9 }
         );
         let invalid = |message: &str| error_code_of(&Status::invalid_argument(message));
@@ -218,7 +220,7 @@ mod tests {
 
     #[test]
     fn recorded_code_belongs_to_its_own_error_only() {
-        record_codes_blocking(|| {
+        with_error_code_scope_blocking(|| {
             let error = ClientError::from_rejection(&permission_denied_status("any wording", &[]));
             assert_eq!(
                 CodedError::from(ClientError::Refused("other".to_owned())).code,

@@ -9,10 +9,10 @@ use tonic::metadata::MetadataMap;
 use tonic::{Response, Status};
 
 /// The metadata key under which a node lists the codes of a reply's entries.
-pub const FINDINGS_KEY: &str = "fen-findings";
+pub const FINDINGS_METADATA_KEY: &str = "fen-findings";
 
 /// The maximum number of items in the metadata, which must stay well below the header limit of 16 KiB.
-const ITEMS_MAX: usize = 100;
+const METADATA_FINDINGS_MAX: usize = 100;
 
 /// The kind of a finding. `docs/reference/error-codes.md` lists the codes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -109,7 +109,7 @@ impl Finding {
         format!("{}{node}{shard}", self.code.name())
     }
 
-    fn from_item(item: &str, message: &str) -> Self {
+    fn from_metadata_item(item: &str, message: &str) -> Self {
         let field = |prefix: &str| item.split(';').find_map(|part| part.strip_prefix(prefix));
         Self {
             code: FindingCode::from_name(item.split(';').next().unwrap_or_default()),
@@ -120,53 +120,54 @@ impl Finding {
     }
 }
 
-fn write_items(metadata: &mut MetadataMap, findings: &[Finding]) {
-    let items: Vec<String> = findings.iter().take(ITEMS_MAX).map(Finding::to_metadata_item).collect();
+fn write_findings_metadata(metadata: &mut MetadataMap, findings: &[Finding]) {
+    let items: Vec<String> =
+        findings.iter().take(METADATA_FINDINGS_MAX).map(Finding::to_metadata_item).collect();
     if !items.is_empty()
         && let Ok(value) = items.join(",").parse()
     {
-        metadata.insert(FINDINGS_KEY, value);
+        metadata.insert(FINDINGS_METADATA_KEY, value);
     }
 }
 
-fn read_items(metadata: &MetadataMap) -> Option<&str> {
-    metadata.get(FINDINGS_KEY).and_then(|value| value.to_str().ok())
+fn read_findings_metadata(metadata: &MetadataMap) -> Option<&str> {
+    metadata.get(FINDINGS_METADATA_KEY).and_then(|value| value.to_str().ok())
 }
 
 /// Builds the response for a reply whose entries are the messages of `findings`.
 pub fn response<T>(reply: T, findings: &[Finding]) -> Response<T> {
     let mut response = Response::new(reply);
-    write_items(response.metadata_mut(), findings);
+    write_findings_metadata(response.metadata_mut(), findings);
     response
 }
 
 /// Adds to an error status the finding that caused it.
 pub fn with_cause(mut status: Status, cause: &Finding) -> Status {
-    write_items(status.metadata_mut(), std::slice::from_ref(cause));
+    write_findings_metadata(status.metadata_mut(), std::slice::from_ref(cause));
     status
 }
 
 /// Returns the finding that caused an error status, if the node sent one.
 pub fn cause_of(status: &Status) -> Option<Finding> {
-    read_items(status.metadata()).map(|item| Finding::from_item(item, status.message()))
+    read_findings_metadata(status.metadata()).map(|item| Finding::from_metadata_item(item, status.message()))
 }
 
 /// Returns the findings in the response to a verification.
 pub fn of_verify_response(response: &Response<wire::VerifyReply>) -> Vec<Finding> {
-    from_verify_reply(response.get_ref(), read_items(response.metadata()).unwrap_or_default())
+    from_verify_reply(response.get_ref(), read_findings_metadata(response.metadata()).unwrap_or_default())
 }
 
 /// Moves the items from a response's metadata next to its reply.
 pub(crate) fn attach_metadata_items<T>(response: Response<T>) -> Response<(T, String)> {
-    let items = read_items(response.metadata()).unwrap_or_default().to_owned();
+    let items = read_findings_metadata(response.metadata()).unwrap_or_default().to_owned();
     response.map(|reply| (reply, items))
 }
 
 /// Replaces what was decoded from the entries' text with the items that the node sent.
-fn apply_items(from_text: impl Iterator<Item = Finding>, items: &str) -> Vec<Finding> {
+fn apply_findings_metadata(from_text: impl Iterator<Item = Finding>, items: &str) -> Vec<Finding> {
     let mut findings: Vec<Finding> = from_text.collect();
     for (finding, item) in findings.iter_mut().zip(items.split_terminator(',')) {
-        *finding = Finding::from_item(item, &finding.message);
+        *finding = Finding::from_metadata_item(item, &finding.message);
     }
     findings
 }
@@ -186,7 +187,7 @@ pub(crate) fn from_health_reply(reply: &wire::HealthReply, items: &str) -> Vec<F
         node: compat_0_2_0_3::rejected_node(entry),
         ..Finding::new(FindingCode::PeerRejected, entry.clone())
     });
-    apply_items(refusals.chain(refused), items)
+    apply_findings_metadata(refusals.chain(refused), items)
 }
 
 /// Returns the findings in `faults`, followed by those of each replica.
@@ -196,7 +197,7 @@ pub(crate) fn from_verify_reply(reply: &wire::VerifyReply, items: &str) -> Vec<F
         let code = if is_clearing { FindingCode::ClearingUnbalanced } else { FindingCode::Other };
         Finding::new(code, entry.clone())
     });
-    let mut findings = apply_items(shared, items);
+    let mut findings = apply_findings_metadata(shared, items);
     for replica in &reply.members {
         findings.extend(replica.faults.iter().map(|entry| {
             let finding = Finding::new(FindingCode::LedgerInconsistent, entry.clone());
@@ -232,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_of_released_nodes_are_decoded() {
+    fn findings_of_earlier_releases_are_decoded_from_text() {
         let reply = wire::HealthReply {
             node: 2,
             groups: vec![wire::GroupHealth { group: 1, ..Default::default() }],

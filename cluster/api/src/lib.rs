@@ -102,29 +102,29 @@ pub const LEADER_KEY: &str = "fen-leader";
 pub const RETRY_KEY: &str = "fen-retry-ms";
 
 /// The metadata key under which a node returns the stable code of an error.
-pub const ERROR_CODE_KEY: &str = "fen-error-code";
+pub const ERROR_CODE_METADATA_KEY: &str = "fen-error-code";
 
 /// The metadata key under which a node returns the id of the proposal that a request was stored as.
-pub const PROPOSAL_KEY: &str = "fen-proposal";
+pub const PROPOSAL_ID_METADATA_KEY: &str = "fen-proposal";
 
 /// The metadata key under which a node returns the number of an unavailable shard.
-pub const SHARD_KEY: &str = "fen-shard";
+pub const UNAVAILABLE_SHARD_METADATA_KEY: &str = "fen-shard";
 
 /// The request metadata key with which a caller shortens the node's timeout, in milliseconds. Unlike with
 /// `grpc-timeout`, the caller keeps waiting and so receives the node's error.
-pub const TIMEOUT_KEY: &str = "fen-timeout-ms";
+pub const TIMEOUT_METADATA_KEY: &str = "fen-timeout-ms";
 
 /// The request metadata key that marks a batch merged from independent calls. A node never turns such a batch
 /// into an approval request: it rejects the batch, and the client sends each call alone.
-pub const MERGED_KEY: &str = "fen-merged";
+pub const MERGED_BATCH_METADATA_KEY: &str = "fen-merged";
 
-/// The response metadata key by which a node announces that it honours [`MERGED_KEY`] and accepts merged
+/// The response metadata key by which a node announces that it honours [`MERGED_BATCH_METADATA_KEY`] and accepts merged
 /// batches from this caller. The value is the number of shards: with several, a merged batch should time out
 /// early, because one of them may be down.
-pub const ACCEPTS_MERGED_KEY: &str = "fen-accepts-merged";
+pub const ACCEPTS_MERGED_METADATA_KEY: &str = "fen-accepts-merged";
 
 /// The response metadata key by which a node reports that it sent the request to a shard more than once.
-pub const RETRIED_KEY: &str = "fen-retried";
+pub const RETRIED_METADATA_KEY: &str = "fen-retried";
 
 /// The metadata key with which a caller selects read consistency. With `member`, any replica of the shard
 /// responds from its local state. Without it, the leader responds after a quorum has confirmed its

@@ -21,13 +21,13 @@ const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_millis(200);
 
 /// The timeout for first contact with any node. After first contact, the client's full timeout applies.
 #[derive(Default)]
-pub(crate) struct FirstContact {
+pub(crate) struct FirstContactTimeout {
     pub(crate) timeout: Option<Duration>,
     /// Whether any node has ever responded.
     has_response: AtomicBool,
 }
 
-impl FirstContact {
+impl FirstContactTimeout {
     pub(crate) fn with_timeout(timeout: Duration) -> Self {
         Self { timeout: Some(timeout), ..Self::default() }
     }

@@ -3,8 +3,8 @@
 //! **Invariants.** The client retries with the same ids until it gets a response, so `exists` may mean that
 //! the first attempt succeeded. Queries for many ids are split into chunks that each fit into one response.
 
-use crate::error::record_codes_blocking;
-use crate::texts::BlockingTextNodes;
+use crate::error::with_error_code_scope_blocking;
+use crate::texts::BlockingTextStoreClient;
 use crate::{Client, ClientError, CodedError, export, replies, with_code};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::{LoanCommand, LoanReply};
@@ -12,7 +12,7 @@ use fen_book::payment_files::BatchOrder;
 use fen_book::{EVENTS_MAX, Reply};
 use fen_connection::{
     Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RejectedRequest,
-    RemoteReply, StoredProduct, TextNodes,
+    RemittanceNodes, RemoteReplyHandle, StoredProduct,
 };
 use fen_ledger::Body;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,7 +22,7 @@ use tokio::runtime::{Handle, Runtime};
 use tokio::sync::oneshot;
 
 /// Maximum number of accounts per position query. Each may have many pending transfers.
-const POSITIONS_MAX: usize = 1_024;
+const ACCOUNTS_PER_POSITION_QUERY_MAX: usize = 1_024;
 
 /// Maximum number of loans, deposits and similar items per query. Each loan includes its schedule.
 const REPORT_ITEMS_MAX: usize = 256;
@@ -142,12 +142,14 @@ impl Network {
                     async move { client.lookup_accounts(&ids).await }
                 })?)
             }
-            Query::Positions { ids } => {
-                QueryResponse::Positions(self.query_in_chunks(&ids, POSITIONS_MAX, |client, ids| {
+            Query::Positions { ids } => QueryResponse::Positions(self.query_in_chunks(
+                &ids,
+                ACCOUNTS_PER_POSITION_QUERY_MAX,
+                |client, ids| {
                     let client = client.clone();
                     async move { client.lookup_positions(&ids).await }
-                })?)
-            }
+                },
+            )?),
             Query::Transfers { ids } => {
                 QueryResponse::Transfers(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
                     let client = client.clone();
@@ -282,7 +284,7 @@ impl Connection for Network {
     }
 
     fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
-        record_codes_blocking(|| self.run_query(query))
+        with_error_code_scope_blocking(|| self.run_query(query))
     }
 
     fn execute_line(&self, line: &str) -> Result<String, ConnectionError> {
@@ -299,9 +301,9 @@ impl Connection for Network {
         Some(shards.unwrap_or(1))
     }
 
-    fn text_nodes(&self) -> Option<Arc<dyn TextNodes>> {
+    fn remittance_nodes(&self) -> Option<Arc<dyn RemittanceNodes>> {
         let client = self.client().clone();
-        Some(Arc::new(BlockingTextNodes {
+        Some(Arc::new(BlockingTextStoreClient {
             runtime: self.runtime.clone(),
             _owned_runtime: self.owned_runtime.clone(),
             client,
@@ -376,7 +378,7 @@ impl Drop for ReplySender {
     }
 }
 
-impl RemoteReply for ReplyReceiver {
+impl RemoteReplyHandle for ReplyReceiver {
     fn wait_until(&self, deadline: Option<Instant>) -> Result<Option<Reply>, ConnectionError> {
         let (slot, condvar) = &*self.0;
         let mut reply = slot.lock().unwrap_or_else(PoisonError::into_inner);

@@ -14,7 +14,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const PING_INTERVAL: Duration = Duration::from_secs(1);
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to ignore leader hints that name a node which this client could not reach.
-const HINT_PAUSE: Duration = Duration::from_secs(30);
+const LEADER_HINT_IGNORE_PERIOD: Duration = Duration::from_secs(30);
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 
@@ -79,14 +79,14 @@ impl NodePool {
     }
 
     /// `None` unless the node accepts merged batches.
-    pub(crate) fn announced_shards(&self, index: usize) -> Option<u32> {
+    pub(crate) fn announced_shard_count(&self, index: usize) -> Option<u32> {
         self.accepting_merged.get(&index).copied()
     }
 
     /// Records a successful response.
-    pub(crate) fn record_response(&mut self, index: usize, announced_shards: Option<u32>) {
+    pub(crate) fn record_response(&mut self, index: usize, announced_shard_count: Option<u32>) {
         self.unreachable.remove(&index);
-        if let Some(shards) = announced_shards {
+        if let Some(shards) = announced_shard_count {
             self.accepting_merged.insert(index, shards);
         } else {
             self.accepting_merged.remove(&index);
@@ -109,7 +109,7 @@ impl NodePool {
 
     pub(crate) fn prefer_leader(&mut self, leader: &str, security: Option<&ClientSecurity>) {
         if let Some(index) = self.addresses.iter().position(|address| address == leader) {
-            if self.unreachable.get(&index).is_none_or(|since| since.elapsed() >= HINT_PAUSE) {
+            if self.unreachable.get(&index).is_none_or(|since| since.elapsed() >= LEADER_HINT_IGNORE_PERIOD) {
                 self.preferred = index;
             }
         } else if let Ok(channel) = create_channel(leader, security) {

@@ -19,17 +19,17 @@ const LAG_ENTRIES_MAX: u64 = 1_000;
 /// Clock skew threshold. Network-synchronised clocks differ by a few milliseconds.
 const CLOCK_SKEW_MS_MAX: i64 = 250;
 /// A disk is reported when its free space is below both this fraction and the byte threshold.
-const DISK_FREE_DIVISOR: u64 = 10;
-const DISK_FREE_BYTES: u64 = 5 << 30;
+const LOW_DISK_THRESHOLD_DIVISOR: u64 = 10;
+const LOW_DISK_THRESHOLD_BYTES: u64 = 5 << 30;
 /// Threshold for timestamps ahead of the clock. They briefly run ahead when many transfers are posted at
 /// once.
-const TIME_AHEAD_MS: u64 = 1_000;
+const TIMESTAMP_LEAD_WARNING_MS: u64 = 1_000;
 /// Archive lag threshold. An archive file is written every few seconds, or as configured.
-const ARCHIVE_BEHIND_MS: u64 = 120_000;
+const ARCHIVE_LAG_WARNING_MS: u64 = 120_000;
 /// Standby lag threshold. A standby is normally a few seconds behind.
-const STANDBY_BEHIND_MS: u64 = 60_000;
+const STANDBY_LAG_WARNING_MS: u64 = 60_000;
 /// A certificate that expires within this many days should be renewed.
-const CERTIFICATE_DAYS: i32 = 21;
+const CERTIFICATE_EXPIRY_WARNING_DAYS: i32 = 21;
 
 /// A problem that needs attention.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -76,7 +76,7 @@ impl ClusterStatus {
 fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
     let mut problems: Vec<Diagnosis> =
         status.groups.iter().filter_map(|group| commit_problem(status, group)).collect();
-    problems.extend(blocking_split(status));
+    problems.extend(blocking_split_problem(status));
     if status.has_left {
         problems.push(Diagnosis::new(
             "node_removed",
@@ -105,7 +105,7 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
     });
     problems.extend(unresponsive);
     problems.extend(unreachable_replicas(status));
-    problems.extend(time_ahead(status));
+    problems.extend(future_timestamp_problems(status));
     problems.extend(status.groups.iter().filter_map(|group| partition_problem(status, group)));
     for group in &status.groups {
         problems.extend(replica_problems(status, group));
@@ -120,7 +120,7 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
 }
 
 /// A shard split in the phase in which the customers that move cannot pay.
-fn blocking_split(status: &ClusterStatus) -> Option<Diagnosis> {
+fn blocking_split_problem(status: &ClusterStatus) -> Option<Diagnosis> {
     let split = status.reply.split.as_ref().filter(|split| split.blocks_customers)?;
     Some(Diagnosis::new(
         "split_blocks_customers",
@@ -158,7 +158,7 @@ fn site_problem(status: &ClusterStatus) -> Option<Diagnosis> {
     let seconds = count(standby.behind_ms / 1_000);
     let description = if !standby.fault.is_empty() {
         format!("standby {} cannot replicate and is {seconds} s behind: {}", standby.site, standby.fault)
-    } else if standby.behind_ms > STANDBY_BEHIND_MS {
+    } else if standby.behind_ms > STANDBY_LAG_WARNING_MS {
         format!(
             "standby {} is {seconds} s behind: this much data would be lost if the other site failed",
             standby.site
@@ -211,7 +211,7 @@ fn unreachable_replicas(status: &ClusterStatus) -> Vec<Diagnosis> {
 
 /// Reports shards whose timestamps are ahead of the wall clock, using the smallest offset that any replica
 /// reports.
-fn time_ahead(status: &ClusterStatus) -> Vec<Diagnosis> {
+fn future_timestamp_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
     let mut smallest: BTreeMap<u32, u64> = BTreeMap::new();
     for group in
         status.healths.iter().flat_map(|health| &health.groups).filter(|group| group.time_ahead_ms > 0)
@@ -219,7 +219,7 @@ fn time_ahead(status: &ClusterStatus) -> Vec<Diagnosis> {
         let existing = smallest.entry(group.group).or_insert(u64::MAX);
         *existing = group.time_ahead_ms.min(*existing);
     }
-    let ahead = smallest.into_iter().filter(|(_, ms)| *ms > TIME_AHEAD_MS);
+    let ahead = smallest.into_iter().filter(|(_, ms)| *ms > TIMESTAMP_LEAD_WARNING_MS);
     let problem = |(group, ms): (u32, u64)| {
         Diagnosis::new(
             "timestamps_ahead",
@@ -282,7 +282,7 @@ fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Diagnosis>) {
         }
     }
     for archive in
-        all.into_values().filter(|archive| archive.is_diverged || archive.behind_ms > ARCHIVE_BEHIND_MS)
+        all.into_values().filter(|archive| archive.is_diverged || archive.behind_ms > ARCHIVE_LAG_WARNING_MS)
     {
         if archive.is_diverged {
             problems.push(Diagnosis::new(
@@ -340,7 +340,10 @@ fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Di
 fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Diagnosis>) {
     let node = health.node;
     let free = health.disk_free_bytes;
-    if health.disk_bytes > 0 && free < DISK_FREE_BYTES && free < health.disk_bytes / DISK_FREE_DIVISOR {
+    if health.disk_bytes > 0
+        && free < LOW_DISK_THRESHOLD_BYTES
+        && free < health.disk_bytes / LOW_DISK_THRESHOLD_DIVISOR
+    {
         problems.push(Diagnosis::new(
             "disk_low",
             format!(
@@ -367,7 +370,7 @@ fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Diagnosis>) {
              not lead any group",
         ));
     }
-    if let Some(days) = health.certificate_days.filter(|days| *days < CERTIFICATE_DAYS) {
+    if let Some(days) = health.certificate_days.filter(|days| *days < CERTIFICATE_EXPIRY_WARNING_DAYS) {
         let expiry = if days < 0 {
             "has expired".to_owned()
         } else {
@@ -403,7 +406,7 @@ mod tests {
         wire::HealthReply { node, groups, ..wire::HealthReply::default() }
     }
 
-    fn problem_descriptions(
+    fn each_problem_has_the_expected_description(
         groups: &[wire::GroupStatus],
         unresponsive: &[(u64, String)],
         healths: &[wire::HealthReply],
@@ -441,20 +444,28 @@ mod tests {
     fn shard_is_available_if_any_node_can_commit() {
         let groups = [sample_group_status(1, 2)];
         assert!(
-            problem_descriptions(&groups, &[], &[sample_health_reply(1, ""), sample_health_reply(2, "")])
-                .is_empty()
+            each_problem_has_the_expected_description(
+                &groups,
+                &[],
+                &[sample_health_reply(1, ""), sample_health_reply(2, "")]
+            )
+            .is_empty()
         );
-        let found =
-            problem_descriptions(&groups, &[], &[sample_health_reply(1, "late"), sample_health_reply(2, "")]);
+        let found = each_problem_has_the_expected_description(
+            &groups,
+            &[],
+            &[sample_health_reply(1, "late"), sample_health_reply(2, "")],
+        );
         assert_eq!(found, ["shard 1 can commit, but not requests sent through node 1: late"]);
-        let found = problem_descriptions(
+        let found = each_problem_has_the_expected_description(
             &groups,
             &[],
             &[sample_health_reply(1, "no room"), sample_health_reply(2, "no room")],
         );
         assert_eq!(found, ["shard 1 cannot commit, its customers cannot pay: no room"]);
         assert!(
-            problem_descriptions(&[sample_group_status(1, 0)], &[], &[])[0].contains("it has no leader"),
+            each_problem_has_the_expected_description(&[sample_group_status(1, 0)], &[], &[])[0]
+                .contains("it has no leader"),
             "as reported by an earlier release"
         );
     }
@@ -466,9 +477,13 @@ mod tests {
                 wire::GroupStatus { voters: (1..=voters).collect(), ..sample_group_status(1, voters) };
             let unresponsive: Vec<(u64, String)> =
                 (1..=unresponsive).map(|node| (node, "gone".to_owned())).collect();
-            problem_descriptions(&[group], &unresponsive, &[sample_health_reply(voters, "")])
-                .iter()
-                .any(|description| description.contains("one more node failure"))
+            each_problem_has_the_expected_description(
+                &[group],
+                &unresponsive,
+                &[sample_health_reply(voters, "")],
+            )
+            .iter()
+            .any(|description| description.contains("one more node failure"))
         };
         // The quorum is 2 of 2, 2 of 3, 3 of 4, and 3 of 5.
         let found: Vec<(u64, u64)> = (1..=5)
@@ -484,14 +499,14 @@ mod tests {
         let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..sample_health_reply(1, "") };
         let brief_reason = "node 3 runs on an older copy of its disk: so it says".to_owned();
         let brief = wire::HealthReply { refused: vec![brief_reason], ..sample_health_reply(2, "") };
-        let found = problem_descriptions(
+        let found = each_problem_has_the_expected_description(
             &[sample_group_status(1, 1)],
             &[(3, "nothing".to_owned())],
             &[brief, detailed],
         );
         assert_eq!(found, [reason, "shard 1: one more node failure will stop it"]);
         let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..sample_health_reply(1, "") };
-        let found = problem_descriptions(&[sample_group_status(1, 1)], &[], &[detailed]);
+        let found = each_problem_has_the_expected_description(&[sample_group_status(1, 1)], &[], &[detailed]);
         assert_eq!(
             found,
             [reason, "shard 1: one more node failure will stop it"],
@@ -504,14 +519,20 @@ mod tests {
         let lags = vec![wire::Lag { node: 3, entries: 24, is_unheard: false, is_silent: true }];
         let groups = [wire::GroupStatus { lags, ..sample_group_status(1, 1) }];
         let at_risk = "shard 1: one more node failure will stop it";
-        let found =
-            problem_descriptions(&groups, &[], &[sample_health_reply(1, ""), sample_health_reply(3, "")]);
+        let found = each_problem_has_the_expected_description(
+            &groups,
+            &[],
+            &[sample_health_reply(1, ""), sample_health_reply(3, "")],
+        );
         assert_eq!(
             found,
             ["node 3 is running but not responding to node 1, so it receives no entries from it", at_risk]
         );
-        let found =
-            problem_descriptions(&groups, &[(3, "nothing".to_owned())], &[sample_health_reply(1, "")]);
+        let found = each_problem_has_the_expected_description(
+            &groups,
+            &[(3, "nothing".to_owned())],
+            &[sample_health_reply(1, "")],
+        );
         assert_eq!(found, ["node 3 is not responding: nothing", at_risk]);
     }
 
@@ -521,7 +542,7 @@ mod tests {
             refusals: vec![format!("{}: why", has_stopped(1))],
             ..sample_health_reply(3, "")
         };
-        let found = problem_descriptions(
+        let found = each_problem_has_the_expected_description(
             &[sample_group_status(1, 1), sample_group_status(10, 1)],
             &[],
             &[sample_health_reply(1, ""), stopped],
@@ -539,11 +560,15 @@ mod tests {
             wire::HealthReply { node, groups, ..wire::HealthReply::default() }
         };
         assert!(
-            problem_descriptions(&[sample_group_status(1, 1)], &[], &[ahead(1, 900), ahead(2, 40_000)])
-                .is_empty(),
+            each_problem_has_the_expected_description(
+                &[sample_group_status(1, 1)],
+                &[],
+                &[ahead(1, 900), ahead(2, 40_000)]
+            )
+            .is_empty(),
             "the second node's clock is behind"
         );
-        let found = problem_descriptions(
+        let found = each_problem_has_the_expected_description(
             &[sample_group_status(1, 1)],
             &[],
             &[ahead(1, 3_600_000), ahead(2, 3_601_000)],
@@ -560,11 +585,18 @@ mod tests {
         };
         let groups = [sample_group_status(1, 1)];
         assert!(
-            problem_descriptions(&groups, &[], &[archived(1, 500_000, "x"), archived(2, 3_000, "")])
-                .is_empty()
+            each_problem_has_the_expected_description(
+                &groups,
+                &[],
+                &[archived(1, 500_000, "x"), archived(2, 3_000, "")]
+            )
+            .is_empty()
         );
-        let found =
-            problem_descriptions(&groups, &[], &[archived(1, 500_000, "no mount"), archived(2, 600_000, "")]);
+        let found = each_problem_has_the_expected_description(
+            &groups,
+            &[],
+            &[archived(1, 500_000, "no mount"), archived(2, 600_000, "")],
+        );
         assert_eq!(found, ["shard 1: its log archive is 500 s behind: no mount"]);
     }
 
@@ -578,7 +610,7 @@ mod tests {
             refusals: vec!["rejected by node 1: a different data directory".to_owned()],
             ..sample_health_reply(2, "")
         };
-        let found = problem_descriptions(
+        let found = each_problem_has_the_expected_description(
             &[sample_group_status(1, 1)],
             &[(3, "nothing".to_owned())],
             &[sample_health_reply(1, ""), degraded],

@@ -19,7 +19,7 @@ use fen_book::{
 use prost::Message;
 
 /// The protobuf tag before each result in a list: field 1, length-delimited.
-const RESULTS_TAG: u8 = 1 << 3 | 2;
+const RESULTS_PROTOBUF_TAG: u8 = 1 << 3 | 2;
 /// The typical encoded size of a result, including its tag and length.
 const WIRE_RESULT_BYTES: usize = 24;
 
@@ -31,15 +31,15 @@ pub fn pack(reply: &Reply) -> Bytes {
         Reply::Receipts(receipts) => {
             encode_message(&wire::Receipts { receipts: receipts.iter().map(receipt_message).collect() })
         }
-        Reply::Openings(outcomes) => {
-            encode_message(&wire::Openings { openings: outcomes.iter().map(opening_message).collect() })
-        }
+        Reply::Openings(outcomes) => encode_message(&wire::Openings {
+            openings: outcomes.iter().map(opening_outcome_message).collect(),
+        }),
         Reply::Limits(outcomes) => {
             encode_results(outcomes, |status: &SetLimitStatus| (status.number(), status.name()))
         }
-        Reply::ChainEnds(outcomes) => {
-            encode_message(&wire::ChainResults { results: outcomes.iter().map(chain_message).collect() })
-        }
+        Reply::ChainEnds(outcomes) => encode_message(&wire::ChainResults {
+            results: outcomes.iter().map(chain_outcome_message).collect(),
+        }),
         Reply::Loans(reply) => encode_loan_reply(reply),
         Reply::Agreements(outcomes) => {
             encode_results(outcomes, |status: &AgreementStatus| (status.number(), status.name()))
@@ -73,7 +73,7 @@ fn encode_results<S>(outcomes: &[Outcome<S>], describe_status: impl Fn(&S) -> (u
         (entry.timestamp, entry.status) = (timestamp.get(), u32::from(number));
         entry.name.clear();
         entry.name.push_str(name);
-        bytes.put_u8(RESULTS_TAG);
+        bytes.put_u8(RESULTS_PROTOBUF_TAG);
         entry.encode_length_delimited(&mut bytes).expect("the buffer grows as needed");
     }
     bytes.freeze()
@@ -104,7 +104,7 @@ pub fn balances(message: wire::Balances) -> Balances {
     Balances::from_wire(&message).unwrap_or_default()
 }
 
-fn opening_message(outcome: &Outcome<OpeningStatus>) -> wire::Opening {
+fn opening_outcome_message(outcome: &Outcome<OpeningStatus>) -> wire::Opening {
     let OpeningStatus { account, transfer } = outcome.status;
     wire::Opening {
         timestamp: outcome.timestamp.get(),
@@ -115,7 +115,7 @@ fn opening_message(outcome: &Outcome<OpeningStatus>) -> wire::Opening {
     }
 }
 
-fn chain_message(chain_outcome: &ChainOutcome) -> wire::ChainResult {
+fn chain_outcome_message(chain_outcome: &ChainOutcome) -> wire::ChainResult {
     let Outcome { timestamp, status } = chain_outcome.outcome;
     wire::ChainResult {
         timestamp: timestamp.get(),

@@ -134,19 +134,19 @@ pub fn include_portfolio(sum: &mut Portfolio, part: Portfolio) {
     for product in part.products {
         let existing = sum.products.iter_mut().find(|existing| existing.product_id == product.product_id);
         match existing {
-            Some(existing) => merge_product(existing, &product),
+            Some(existing) => merge_product_portfolio(existing, &product),
             None => sum.products.push(product),
         }
     }
 }
 
-fn merge_slice(sum: &mut Slice, part: &Slice) {
+fn merge_portfolio_slice(sum: &mut Slice, part: &Slice) {
     sum.loans = sum.loans.saturating_add(part.loans);
     sum.principal += part.principal;
     sum.provision += part.provision;
 }
 
-fn merge_product(sum: &mut ProductPortfolio, part: &ProductPortfolio) {
+fn merge_product_portfolio(sum: &mut ProductPortfolio, part: &ProductPortfolio) {
     for (count, addend) in [
         (&mut sum.approved, part.approved),
         (&mut sum.borrowers, part.borrowers),
@@ -170,7 +170,7 @@ fn merge_product(sum: &mut ProductPortfolio, part: &ProductPortfolio) {
     let addend = [&part.open, &part.given_up, &part.sold, &part.non_accrual].into_iter();
     let addend = addend.chain(&part.classes).chain(&part.stages).chain(&part.ageing);
     for (slice, addend) in slices.zip(addend) {
-        merge_slice(slice, addend);
+        merge_portfolio_slice(slice, addend);
     }
     for (month, vintage) in &part.vintages {
         let existing = sum.vintages.entry(*month).or_default();

@@ -44,7 +44,7 @@ impl<T: MessageField<Option<wire::Uint128>> + PartialOrd + Copy> MessageField<Op
 }
 
 /// An integer of up to 64 bits that a search can filter by range.
-trait RangeNumber: PartialOrd + Copy {
+trait RangeFilterInteger: PartialOrd + Copy {
     const HIGHEST: Self;
 
     /// Converts from `u64`, or returns `None` if the value exceeds the maximum.
@@ -55,7 +55,7 @@ trait RangeNumber: PartialOrd + Copy {
 
 macro_rules! range_numbers {
     ($($type:ty as $whole:ty: |$number:ident| $of:expr, |$value:ident| $get:expr;)*) => {$(
-        impl RangeNumber for $type {
+        impl RangeFilterInteger for $type {
             const HIGHEST: Self = Self::MAX;
 
             fn from_u64(number: u64) -> Option<Self> {
@@ -78,7 +78,7 @@ range_numbers! {
     Code as u16: |number| Self::new(number), |code| code.get();
 }
 
-impl<T: RangeNumber> MessageField<Option<wire::Range>> for Bounds<T> {
+impl<T: RangeFilterInteger> MessageField<Option<wire::Range>> for Bounds<T> {
     fn to_wire(&self) -> Option<wire::Range> {
         let (min, max) = self.ends()?;
         Some(wire::Range { min: min.to_u64(), max: max.to_u64() })

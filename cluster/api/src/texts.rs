@@ -5,7 +5,7 @@ use crate::client::{Client, call};
 use crate::error::ClientError;
 use crate::records::{halves, wide};
 use crate::wire;
-use fen_connection::{ConnectionError, TextNodes, TextsChunk};
+use fen_connection::{ConnectionError, RemittanceChunk, RemittanceNodes};
 use std::fmt;
 use std::sync::Arc;
 use tokio::runtime::{Handle, Runtime};
@@ -58,26 +58,26 @@ impl Client {
 }
 
 /// A blocking adapter for the nodes that a client can reach.
-pub(crate) struct BlockingTextNodes {
+pub(crate) struct BlockingTextStoreClient {
     pub(crate) runtime: Handle,
     /// Keeps the runtime alive while requests can be made.
     pub(crate) _owned_runtime: Option<Arc<Runtime>>,
     pub(crate) client: Client,
 }
 
-impl fmt::Debug for BlockingTextNodes {
+impl fmt::Debug for BlockingTextStoreClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Keepers")
     }
 }
 
-impl TextNodes for BlockingTextNodes {
-    fn store(&self, chunk: TextsChunk) -> Result<Vec<String>, ConnectionError> {
+impl RemittanceNodes for BlockingTextStoreClient {
+    fn store(&self, chunk: RemittanceChunk) -> Result<Vec<String>, ConnectionError> {
         debug_assert!(
             chunk.content.len() <= TEXTS_CHUNK_BYTES_MAX,
             "chunks must not exceed the nodes' size limit"
         );
-        let TextsChunk { key, has_loans, offset, content, size } = chunk;
+        let RemittanceChunk { key, has_loans, offset, content, size } = chunk;
         let chunk = wire::TextsPiece { key: halves(key), has_loans, offset, content, size };
         Ok(self.runtime.block_on(crate::with_code(self.client.store_texts(&chunk)))?.missing)
     }

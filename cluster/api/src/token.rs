@@ -153,8 +153,8 @@ pub(crate) struct AuthChannel {
     pub(crate) reason: Option<HeaderValue>,
     /// See [`crate::READ_KEY`].
     pub(crate) reads_snapshots: bool,
-    /// See [`crate::TIMEOUT_KEY`].
-    pub(crate) node_timeout: Option<std::time::Duration>,
+    /// See [`crate::TIMEOUT_METADATA_KEY`].
+    pub(crate) server_side_timeout: Option<std::time::Duration>,
 }
 
 impl Service<Request<Body>> for AuthChannel {
@@ -177,9 +177,9 @@ impl Service<Request<Body>> for AuthChannel {
             request.headers_mut().insert(crate::READ_KEY, HeaderValue::from_static("snapshot"));
         }
         if let Some(timeout_ms) =
-            self.node_timeout.and_then(|timeout| u64::try_from(timeout.as_millis()).ok())
+            self.server_side_timeout.and_then(|timeout| u64::try_from(timeout.as_millis()).ok())
         {
-            request.headers_mut().insert(crate::TIMEOUT_KEY, HeaderValue::from(timeout_ms));
+            request.headers_mut().insert(crate::TIMEOUT_METADATA_KEY, HeaderValue::from(timeout_ms));
         }
         Service::call(&mut self.channel, request)
     }

@@ -8,8 +8,8 @@
 //! rejected, and a form is accepted only with a token derived from a cookie's secret and the logged-in user.
 
 use crate::cookies::{
-    FLASH_COOKIE, append_name_suffix, cookie_port_suffix, decode_hex_text, encode_hex, read_request_cookie,
-    set_cookie,
+    FLASH_COOKIE, append_cookie_name_suffix, cookie_port_suffix, decode_hex_text, encode_hex,
+    read_request_cookie, set_cookie,
 };
 use crate::error::Error;
 use crate::host::{AuthenticationError, Credential, User};
@@ -20,7 +20,7 @@ use crate::names;
 use crate::posted::PostedForm;
 use crate::route::{get, post};
 use crate::session::{ConsoleState, Session};
-use crate::staff::reason_form;
+use crate::staff::proposal_reason_form;
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Path, Request, State};
 use axum::http::header::{self, HeaderMap, HeaderValue};
@@ -52,7 +52,7 @@ const CONTENT_SECURITY_POLICY_VALUE: &str = "default-src 'none'; style-src 'self
 
 /// Returns the link logins that a browser presents: first this address's, then those for other ports on the
 /// same machine, as when tunnels lead to several nodes.
-fn link_login_secrets(headers: &HeaderMap) -> Vec<&str> {
+fn login_cookie_secrets(headers: &HeaderMap) -> Vec<&str> {
     let sent = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
     let pairs = sent.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
     let others = pairs.filter(|(name, _)| name.starts_with(LOGIN_COOKIE)).map(|(_, value)| value);
@@ -87,7 +87,7 @@ impl ConsoleState {
         if let Some(token) = cookie_token(headers) {
             return self.host.authenticate(connection, Credential::Token(token));
         }
-        for link in link_login_secrets(headers) {
+        for link in login_cookie_secrets(headers) {
             if let LoginState::Active(holder) = self.logins.login_state(link) {
                 return self.host.authenticate(connection, holder.credential());
             }
@@ -97,14 +97,14 @@ impl ConsoleState {
 
     /// Queries the other nodes for a login that this node does not know, because it may have restarted since.
     async fn fetch_login_from_peers(&self, headers: &HeaderMap) {
-        let links = link_login_secrets(headers);
+        let links = login_cookie_secrets(headers);
         if links.iter().any(|link| matches!(self.logins.login_state(link), LoginState::Active(_))) {
             return;
         }
         for link in links.into_iter().filter(|link| self.logins.login_state(link) == LoginState::Unknown) {
             match self.host.find_login(LoginStore::session_hash(link)).await {
-                Some(login) => self.logins.apply_replicated(&login),
-                None => self.logins.mark_unknown(link),
+                Some(login) => self.logins.apply_replicated_login(&login),
+                None => self.logins.cache_as_unknown_login(link),
             }
         }
     }
@@ -127,7 +127,7 @@ fn is_cross_site(request: &Request) -> bool {
 pub(crate) async fn auth_middleware(site: State<ConsoleState>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     let accepted = headers.get(header::ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
-    let words = MessageCatalog::negotiate(
+    let words = MessageCatalog::for_accept_language(
         read_request_cookie(headers, LANGUAGE_COOKIE).or(accepted).unwrap_or_default(),
     );
     with_language(words, authenticate_and_run(site, request, next)).await
@@ -184,7 +184,8 @@ async fn authenticate_and_run(
             request.extensions_mut().insert(FormTokenSeed(seed.clone()));
             request.extensions_mut().insert(session.clone());
             let settings = site.settings.get_or_load(site.host.files_directory()).await;
-            let response = settings.run_as_current(fen_api::error::record_codes(next.run(request))).await;
+            let response =
+                settings.run_as_current(fen_api::error::with_error_code_scope(next.run(request))).await;
             names::insert_customer_names(&session, wrap_error_page(&session, response)).await
         }
     };
@@ -198,7 +199,7 @@ async fn authenticate_and_run(
     if flash.is_some() && !sets_new_flash {
         set_cookie(&mut response, FLASH_COOKIE, "", is_secure);
     }
-    append_name_suffix(&mut response, &cookie_suffix);
+    append_cookie_name_suffix(&mut response, &cookie_suffix);
     set_security_headers(response.headers_mut());
     response
 }
@@ -237,7 +238,7 @@ fn error_page(session: &Session, error: &Error) -> Markup {
     if let Some(id) = error.proposal() {
         let body = html! {
             p { (words.errors.awaiting_approval) " " a href=(format!("/console/proposals#{id}")) { (words.errors.proposal) " " (id) } }
-            (reason_form(session, id))
+            (proposal_reason_form(session, id))
         };
         return layout::render_page(session, words.errors.awaiting_approval_title, &body);
     }
@@ -269,14 +270,14 @@ async fn require_login(
     let page = if fields.is_empty() || action == "/console/logout" {
         login_page(site, &seed.login_form_token(), Some(reason))
     } else {
-        resubmit_page(&action, &fields)
+        form_resubmission_page(&action, &fields)
     };
     (StatusCode::UNAUTHORIZED, page).into_response()
 }
 
 /// Renders a form that was submitted without a login, so that it can be resent. It keeps the token of its
 /// original page, so only the user who opened that page can resend it.
-fn resubmit_page(action: &str, fields: &[(String, String)]) -> Markup {
+fn form_resubmission_page(action: &str, fields: &[(String, String)]) -> Markup {
     let words = MessageCatalog::current();
     html! {
         (DOCTYPE)
@@ -346,7 +347,7 @@ async fn choose_language(
     set_cookie(
         &mut response,
         LANGUAGE_COOKIE,
-        MessageCatalog::negotiate(&language).language.tag(),
+        MessageCatalog::for_accept_language(&language).language.tag(),
         site.host.is_secure(),
     );
     response
@@ -408,12 +409,12 @@ async fn follow_login_link(
     Path(secret): Path<String>,
     request: Request,
 ) -> Response {
-    let holder = site.logins.holder_of_link(&secret);
+    let holder = site.logins.login_link_holder(&secret);
     let auth_result = holder.map(|holder| site.host.authenticate(request.extensions(), holder.credential()));
     if let Some(Err(error)) = auth_result {
         return (StatusCode::UNAUTHORIZED, login_page(&site, "", Some(&error.to_string()))).into_response();
     }
-    if let Some((cookie_value, login)) = site.logins.redeem_link(&secret) {
+    if let Some((cookie_value, login)) = site.logins.redeem_login_link(&secret) {
         site.broadcast_login(login);
         logged_in_response(&site, &format!("link.{cookie_value}"))
     } else {
@@ -445,7 +446,7 @@ fn logged_in_response(site: &ConsoleState, login: &str) -> Response {
 
 async fn logout(State(site): State<ConsoleState>, request: Request) -> Response {
     let presented: Vec<String> =
-        link_login_secrets(request.headers()).into_iter().map(str::to_owned).collect();
+        login_cookie_secrets(request.headers()).into_iter().map(str::to_owned).collect();
     // Another site's form must not be able to log a user out either.
     let (parts, body) = request.into_parts();
     let posted = PostedForm::parse_and_verify(Request::from_parts(parts, body)).await;

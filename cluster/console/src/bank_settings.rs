@@ -20,7 +20,7 @@ const CACHE_TTL: Duration = Duration::from_secs(3);
 /// A name in every language, or one name for each language tag.
 #[derive(Debug, Deserialize)]
 #[serde(untagged)]
-enum Name {
+enum LocalizedName {
     Plain(String),
     Translated(BTreeMap<String, String>),
 }
@@ -28,17 +28,17 @@ enum Name {
 /// The contents of `console.toml`. Each table maps a number to its name.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct Names {
+struct ConsoleToml {
     /// The address of the pages of `fen-interbank`.
     interbank: Option<String>,
-    loan_products: BTreeMap<String, Name>,
-    deposit_products: BTreeMap<String, Name>,
+    loan_products: BTreeMap<String, LocalizedName>,
+    deposit_products: BTreeMap<String, LocalizedName>,
 }
 
 /// The parsed files. See the module documentation.
 #[derive(Debug, Default)]
 pub(crate) struct BankSettings {
-    names: Names,
+    names: ConsoleToml,
     /// The chart of accounts, if the file exists and is valid.
     pub(crate) chart: Option<Arc<Chart>>,
     /// The problems in either file, each with the file's name.
@@ -49,7 +49,7 @@ tokio::task_local! {
     static CURRENT: Arc<BankSettings>;
 }
 
-impl Name {
+impl LocalizedName {
     /// Returns the name in the current language, or else in any language.
     fn localized_text(&self) -> Option<&str> {
         match self {
@@ -126,8 +126,8 @@ enum ConsoleTomlError {
     InterbankUrl,
 }
 
-fn parse_console_toml(text: &str) -> Result<Names, ConsoleTomlError> {
-    let names: Names = fen_tabular::from_toml(text).map_err(ConsoleTomlError::Parse)?;
+fn parse_console_toml(text: &str) -> Result<ConsoleToml, ConsoleTomlError> {
+    let names: ConsoleToml = fen_tabular::from_toml(text).map_err(ConsoleTomlError::Parse)?;
     if names.interbank.as_ref().is_some_and(|url| !url.starts_with("https://") && !url.starts_with("http://"))
     {
         return Err(ConsoleTomlError::InterbankUrl);

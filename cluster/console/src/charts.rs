@@ -23,10 +23,10 @@ const BAR_GROUP_WIDTH_MAX: i128 = PLOT_WIDTH * 12;
 const SERIES_COLOUR_COUNT: usize = 6;
 
 /// Maximum total characters of labels that fit on one line.
-const LINE_CHARS_MAX: usize = 36;
+const LABEL_CHARS_PER_LINE_MAX: usize = 36;
 
 /// Values are clamped to this magnitude, so that sums cannot overflow.
-const VALUE_MAX: i128 = i128::MAX / 4;
+const CHART_VALUE_MAX: i128 = i128::MAX / 4;
 
 /// One line, or the bars of one colour.
 #[derive(Clone, Debug)]
@@ -82,7 +82,7 @@ struct AxisScale {
 
 impl AxisScale {
     fn covering_range(low: i128, high: i128) -> Self {
-        let (low, high) = (low.clamp(-VALUE_MAX, 0), high.clamp(0, VALUE_MAX));
+        let (low, high) = (low.clamp(-CHART_VALUE_MAX, 0), high.clamp(0, CHART_VALUE_MAX));
         let span = high.saturating_sub(low).max(1);
         // Use 1, 2 or 5 times a power of ten, so that values between grid lines are easy to estimate.
         let mut step = 1_i128;
@@ -104,7 +104,7 @@ impl AxisScale {
     fn y(self, value: i128) -> i128 {
         // A thousandth of a step is too small to see.
         let unit = (self.step / 1_000).max(1);
-        let value = value.clamp(-VALUE_MAX, VALUE_MAX);
+        let value = value.clamp(-CHART_VALUE_MAX, CHART_VALUE_MAX);
         let up = value.saturating_sub(self.low) / unit * PLOT_HEIGHT / (self.step / unit * self.steps).max(1);
         PLOT_HEIGHT - up
     }
@@ -131,7 +131,7 @@ fn column_bounds(labels: &[String]) -> Vec<LabelColumn> {
 }
 
 /// Selects the labels to show, so that they are far enough apart not to overlap.
-fn labelled_columns(columns: &[LabelColumn]) -> Vec<usize> {
+fn non_overlapping_label_indices(columns: &[LabelColumn]) -> Vec<usize> {
     // The margin allows for rounding in the columns' positions.
     let distance_min = PLOT_WIDTH * 100 / saturating_to_i128(LABELS_MAX) - 100;
     let mut shown: Vec<usize> = Vec::new();
@@ -246,10 +246,10 @@ fn render_chart(chart: &Chart<'_>, shape: ChartKind) -> Markup {
 /// Renders the x-axis labels: a subset if there are many, or all of them on two lines if there are a few long
 /// ones.
 fn render_x_axis(chart: &Chart<'_>, bounds: &[LabelColumn]) -> Markup {
-    let labels = axis_labels(chart.labels, &labelled_columns(bounds));
+    let labels = axis_labels(chart.labels, &non_overlapping_label_indices(bounds));
     let char_count: usize = labels.iter().map(|(_, label)| label.chars().count()).sum();
     let uses_two_lines =
-        labels.len() == bounds.len() && bounds.len() <= LABELS_MAX && char_count > LINE_CHARS_MAX;
+        labels.len() == bounds.len() && bounds.len() <= LABELS_MAX && char_count > LABEL_CHARS_PER_LINE_MAX;
     html! {
         svg.below.two[uses_two_lines] aria-hidden="true" {
             @for (position, (index, label)) in labels.iter().enumerate() {
@@ -376,7 +376,7 @@ mod tests {
         let bounds = |labels: [&str; 3]| column_bounds(&labels.map(str::to_owned));
         let dated = bounds(["2026-01-01", "2026-01-02", "2026-01-10"]);
         assert_eq!(dated, [(0, 10_000), (10_000, 10_000), (90_000, 10_000)]);
-        assert_eq!(labelled_columns(&dated), [0, 2], "the second label would overlap the first");
+        assert_eq!(non_overlapping_label_indices(&dated), [0, 2], "the second label would overlap the first");
         for labels in [["a", "b", "c"], ["2026-01-01", "2026-01-01", "2026-01-10"]] {
             assert_eq!(bounds(labels), [(0, 33_333), (33_333, 33_333), (66_666, 33_333)]);
         }

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 
 /// The colour of a status, from harmless to worst.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum StatusTone {
+pub(crate) enum StatusColour {
     Neutral,
     Good,
     Careful,
@@ -15,7 +15,7 @@ pub(crate) enum StatusTone {
     Bad,
 }
 
-impl StatusTone {
+impl StatusColour {
     /// Returns the tone of arrears. It changes at the limits of PAR 30 and PAR 90.
     pub(crate) const fn of_days_past_due(days: u32) -> Self {
         match days {
@@ -49,12 +49,12 @@ impl StatusTone {
 }
 
 /// Renders a status as a coloured label.
-pub(crate) fn render_badge(tone: StatusTone, text: &str) -> Markup {
+pub(crate) fn render_badge(tone: StatusColour, text: &str) -> Markup {
     html! { span class=(format!("badge {}", tone.css_class())) { (text) } }
 }
 
 /// Renders a share of a whole as a horizontal bar. A share above zero is always visible.
-pub(crate) fn render_share_bar(tone: StatusTone, part: i128, whole: i128) -> Markup {
+pub(crate) fn render_share_bar(tone: StatusColour, part: i128, whole: i128) -> Markup {
     let percent = part.saturating_mul(100).checked_div(whole).unwrap_or(0).clamp(i128::from(part > 0), 100);
     html! {
         svg class=(format!("meter {}", tone.css_class())) aria-hidden="true" {
@@ -92,16 +92,16 @@ mod tests {
 
     #[test]
     fn arrears_change_colour_after_0_30_and_90_days() {
-        let tones = [0, 1, 30, 31, 90, 91, 179].map(|days| StatusTone::of_days_past_due(days).css_class());
+        let tones = [0, 1, 30, 31, 90, 91, 179].map(|days| StatusColour::of_days_past_due(days).css_class());
         assert_eq!(tones, ["good", "careful", "careful", "serious", "serious", "bad", "bad"]);
     }
 
     #[test]
-    fn meters_stay_within_their_track() {
+    fn share_bar_width_stays_between_0_and_100_percent() {
         for (part, whole, width) in
             [(0, 0, "0%"), (1, 1_000, "1%"), (1, 4, "25%"), (9, 4, "100%"), (-1, 4, "0%")]
         {
-            let markup = render_share_bar(StatusTone::Good, part, whole).into_string();
+            let markup = render_share_bar(StatusColour::Good, part, whole).into_string();
             assert!(markup.contains(&format!("width=\"{width}\"")), "{markup}");
         }
     }

@@ -39,7 +39,7 @@ pub(crate) fn read_request_cookie<'a>(headers: &'a HeaderMap, name: &str) -> Opt
 }
 
 /// Appends the suffix to the names of a response's cookies, to match what [`read_request_cookie`] looks for.
-pub(crate) fn append_name_suffix(response: &mut Response, suffix: &str) {
+pub(crate) fn append_cookie_name_suffix(response: &mut Response, suffix: &str) {
     let set: Vec<HeaderValue> = response.headers().get_all(header::SET_COOKIE).iter().cloned().collect();
     response.headers_mut().remove(header::SET_COOKIE);
     for cookie in set {

@@ -52,9 +52,9 @@ pub(crate) fn with_language_sync<T>(messages: &'static MessageCatalog, work: imp
 impl MessageCatalog {
     /// Returns the messages in a language.
     pub(crate) fn for_language(language: Language) -> &'static Self {
-        static LOADED: [OnceLock<MessageCatalog>; Language::ALL.len()] =
+        static LOADED_CATALOGS: [OnceLock<MessageCatalog>; Language::ALL.len()] =
             [const { OnceLock::new() }; Language::ALL.len()];
-        LOADED[language as usize].get_or_init(|| Self {
+        LOADED_CATALOGS[language as usize].get_or_init(|| Self {
             language,
             frame: Frame::of(language).clone(),
             errors: Errors::of(language).clone(),
@@ -73,7 +73,7 @@ impl MessageCatalog {
     }
 
     /// Returns the messages in the first supported language of an `Accept-Language` list.
-    pub(crate) fn negotiate(accepted: &str) -> &'static Self {
+    pub(crate) fn for_accept_language(accepted: &str) -> &'static Self {
         Self::for_language(Language::from_accept_language(accepted))
     }
 }

@@ -75,7 +75,7 @@ impl StaffJobFunction {
 
     /// Returns the job requested by name, or the user's default job. Returns `None` for a user without a
     /// role.
-    pub(crate) fn requested_or_default(session: &Session, name: &str) -> Option<Self> {
+    pub(crate) fn requested_or_default_job(session: &Session, name: &str) -> Option<Self> {
         let all = Self::all_for_user(session);
         let named = all.iter().copied().find(|job| job.name() == name);
         // An unrestricted user of an embedded ledger starts on the teller page.
@@ -90,7 +90,7 @@ impl StaffJobFunction {
     }
 
     /// Renders links to the start pages of the user's other jobs.
-    pub(crate) fn render_switcher(session: &Session, current: Self) -> Markup {
+    pub(crate) fn render_job_function_switcher(session: &Session, current: Self) -> Markup {
         let all = Self::all_for_user(session);
         let messages = session.messages();
         let tab = |job: &Self| (format!("/console/?as={}", job.name()), job.title(messages), *job == current);

@@ -15,7 +15,7 @@ use uuid::Uuid;
 /// Renders the head of every page. Asset URLs include the release version to invalidate browser caches.
 pub(crate) fn render_html_head(title: &str) -> Markup {
     const STYLESHEET_URL: &str = concat!("/console/style.css?", env!("CARGO_PKG_VERSION"));
-    const LIVE_SCRIPT_URL: &str = concat!("/console/live.js?", env!("CARGO_PKG_VERSION"));
+    const LIVE_UPDATE_SCRIPT_URL: &str = concat!("/console/live.js?", env!("CARGO_PKG_VERSION"));
     html! {
         head {
             meta charset="utf-8";
@@ -23,7 +23,7 @@ pub(crate) fn render_html_head(title: &str) -> Markup {
             title { (title) " · Fen" }
             link rel="stylesheet" href=(STYLESHEET_URL);
             link rel="icon" href="/console/icon.svg";
-            script src=(LIVE_SCRIPT_URL) defer {}
+            script src=(LIVE_UPDATE_SCRIPT_URL) defer {}
         }
     }
 }
@@ -172,7 +172,7 @@ pub(crate) fn render_scrolling_table(columns: &[TableColumn<'_>], rows: &[Vec<Ma
 
 /// Renders a table of rows that are read individually, such as entries and events. On narrow screens each row
 /// becomes its own block.
-pub(crate) fn render_stacking_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>]) -> Markup {
+pub(crate) fn render_responsive_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>]) -> Markup {
     render_table(columns, rows, "rows")
 }
 
@@ -205,9 +205,9 @@ pub(crate) fn render_key_metrics(items: &[(&str, Markup)]) -> Markup {
 
 /// Returns whether a value contains a number too long for large type, such as an amount of many millions.
 fn contains_long_number(value: &Markup) -> bool {
-    const LARGE_CHARS_MAX: usize = 15;
+    const LARGE_FONT_CHARS_MAX: usize = 15;
     value.0.split(['<', '>', ' ']).any(|token| {
-        token.len() > LARGE_CHARS_MAX
+        token.len() > LARGE_FONT_CHARS_MAX
             && token.starts_with(|character: char| character.is_ascii_digit() || character == '-')
     })
 }

@@ -76,7 +76,7 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 const STYLESHEET_CSS: &str = include_str!("assets/style.css");
 const ICON_SVG: &str = include_str!("assets/icon.svg");
-const LIVE_SCRIPT_JS: &str = include_str!("assets/live.js");
+const LIVE_UPDATE_SCRIPT_JS: &str = include_str!("assets/live.js");
 
 /// Returns all pages of the console, under `/console/`.
 pub fn routes(host: Arc<dyn Host>, logins: Arc<LoginStore>) -> Router {
@@ -98,7 +98,7 @@ pub fn routes(host: Arc<dyn Host>, logins: Arc<LoginStore>) -> Router {
         .route("/console/icon.svg", get(|| async { serve_static_asset("image/svg+xml", ICON_SVG) }))
         .route(
             "/console/live.js",
-            get(|| async { serve_static_asset("text/javascript; charset=utf-8", LIVE_SCRIPT_JS) }),
+            get(|| async { serve_static_asset("text/javascript; charset=utf-8", LIVE_UPDATE_SCRIPT_JS) }),
         )
         .merge(pages)
         .with_state(site)

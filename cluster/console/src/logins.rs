@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 use uuid::Uuid;
 
 /// The lifetime of an unused link.
-const LINK_LIFETIME: Duration = Duration::from_hours(1);
+const LOGIN_LINK_LIFETIME: Duration = Duration::from_hours(1);
 /// The lifetime of a login.
 const LOGIN_LIFETIME: Duration = Duration::from_hours(12);
 /// How long a login that no node knows is cached as unknown.
-const UNKNOWN_CACHE_TTL: Duration = Duration::from_secs(10);
+const UNKNOWN_LOGIN_CACHE_TTL: Duration = Duration::from_secs(10);
 /// The maximum number of links, and of logins. Beyond that, those that expire first are evicted.
 const ENTRIES_MAX: usize = 4_096;
 
@@ -114,16 +114,16 @@ impl LoginStore {
     pub fn issue_link_for_certificate(&self, state_of: &str, certificate: Option<&str>) -> String {
         let holder =
             LoginHolder { principal: state_of.to_owned(), certificate: certificate.map(str::to_owned) };
-        format!("/console/login/{}", lock_store(&self.links).issue_secret(holder, LINK_LIFETIME))
+        format!("/console/login/{}", lock_store(&self.links).issue_secret(holder, LOGIN_LINK_LIFETIME))
     }
 
     /// Returns the holder of a link, if the link is still valid.
-    pub(crate) fn holder_of_link(&self, secret: &str) -> Option<LoginHolder> {
+    pub(crate) fn login_link_holder(&self, secret: &str) -> Option<LoginHolder> {
         lock_store(&self.links).lookup(&hash_secret(secret))?.holder()
     }
 
     /// Redeems a link. Returns the browser's session secret and the login to replicate to other nodes.
-    pub(crate) fn redeem_link(&self, secret: &str) -> Option<(String, Login)> {
+    pub(crate) fn redeem_login_link(&self, secret: &str) -> Option<(String, Login)> {
         let mut links = lock_store(&self.links);
         let link = hash_secret(secret);
         let holder = links.lookup(&link)?.holder()?;
@@ -156,8 +156,8 @@ impl LoginStore {
     }
 
     /// Records that no node knows this login.
-    pub(crate) fn mark_unknown(&self, session_secret: &str) {
-        lock_store(&self.logins).insert(hash_secret(session_secret), None, UNKNOWN_CACHE_TTL);
+    pub(crate) fn cache_as_unknown_login(&self, session_secret: &str) {
+        lock_store(&self.logins).insert(hash_secret(session_secret), None, UNKNOWN_LOGIN_CACHE_TTL);
     }
 
     /// Returns the local state of a login, for another node.
@@ -166,7 +166,7 @@ impl LoginStore {
     }
 
     /// Applies a login replicated from another node. A login that has ended stays ended.
-    pub fn apply_replicated(&self, login: &Login) {
+    pub fn apply_replicated_login(&self, login: &Login) {
         let mut logins = lock_store(&self.logins);
         let has_ended = logins.lookup(&login.hash).is_some_and(|known| known.who.is_none());
         if !has_ended || login.who.is_none() {
@@ -190,9 +190,10 @@ mod tests {
         let link = local.issue_link_for_certificate("person/li", Some("17:ca"));
         let holder = LoginHolder { certificate: Some("17:ca".to_owned()), ..sample_holder() };
         let secret = link.rsplit('/').next().unwrap();
-        assert_eq!(local.holder_of_link(secret), Some(holder.clone()));
-        let (session_secret, login) = local.redeem_link(secret).unwrap();
-        remote.apply_replicated(&serde_json::from_str(&serde_json::to_string(&login).unwrap()).unwrap());
+        assert_eq!(local.login_link_holder(secret), Some(holder.clone()));
+        let (session_secret, login) = local.redeem_login_link(secret).unwrap();
+        remote
+            .apply_replicated_login(&serde_json::from_str(&serde_json::to_string(&login).unwrap()).unwrap());
         assert_eq!(
             (local.login_state(&session_secret), remote.login_state(&session_secret)),
             (LoginState::Active(holder.clone()), LoginState::Active(holder))
@@ -200,13 +201,16 @@ mod tests {
     }
 
     #[test]
-    fn link_is_single_use() {
+    fn login_link_is_single_use() {
         let logins = LoginStore::default();
         let link = logins.create_login_link("person/li");
         let secret = link.rsplit('/').next().unwrap();
-        let (session_secret, _) = logins.redeem_link(secret).unwrap();
+        let (session_secret, _) = logins.redeem_login_link(secret).unwrap();
         assert_eq!(logins.login_state(&session_secret), LoginState::Active(sample_holder()));
-        assert_eq!((logins.redeem_link(secret), logins.login_state(secret)), (None, LoginState::Unknown));
+        assert_eq!(
+            (logins.redeem_login_link(secret), logins.login_state(secret)),
+            (None, LoginState::Unknown)
+        );
         logins.log_out(&session_secret);
         assert_eq!(logins.login_state(&session_secret), LoginState::Ended);
     }
@@ -215,12 +219,12 @@ mod tests {
     fn replicated_login_is_valid_until_it_ends() {
         let (local, remote) = (LoginStore::default(), LoginStore::default());
         let link = local.create_login_link("person/li");
-        let (session_secret, login) = local.redeem_link(link.rsplit('/').next().unwrap()).unwrap();
+        let (session_secret, login) = local.redeem_login_link(link.rsplit('/').next().unwrap()).unwrap();
         assert_eq!(remote.login_state(&session_secret), LoginState::Unknown);
-        remote.apply_replicated(&login);
+        remote.apply_replicated_login(&login);
         assert_eq!(remote.login_state(&session_secret), LoginState::Active(sample_holder()));
-        remote.apply_replicated(&local.log_out(&session_secret).unwrap());
-        remote.apply_replicated(&login);
+        remote.apply_replicated_login(&local.log_out(&session_secret).unwrap());
+        remote.apply_replicated_login(&login);
         assert_eq!(
             remote.login_state(&session_secret),
             LoginState::Ended,

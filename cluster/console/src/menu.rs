@@ -23,7 +23,7 @@ fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6]
     const NEEDS_READ_FILES: &[Permission] = &[Permission::ReadFiles];
     const NEEDS_READ_ACCESS: &[Permission] = &[Permission::ReadAccess];
     const NEEDS_RUN_NODES: &[Permission] = &[Permission::RunNodes];
-    const NEEDS_VIEW: &[Permission] = &[Permission::View];
+    const NEEDS_VIEW_PERMISSION: &[Permission] = &[Permission::View];
     let MessageCatalog { frame, staff, operators, reports, collections, .. } = messages;
     let start = vec![
         ("/console/", frame.home, NEEDS_NO_ROLE),
@@ -45,10 +45,10 @@ fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6]
         ("/console/trial-balance", staff.trial_balance, NEEDS_READ_AGGREGATES),
         ("/console/journal", reports.journal, NEEDS_READ_LEDGER),
         ("/console/vouchers", reports.vouchers, NEEDS_READ_CUSTOMERS),
-        ("/console/day-end", staff.day_end, NEEDS_VIEW),
+        ("/console/day-end", staff.day_end, NEEDS_VIEW_PERMISSION),
     ];
     let controls = vec![
-        ("/console/proposals", staff.proposals, NEEDS_VIEW),
+        ("/console/proposals", staff.proposals, NEEDS_VIEW_PERMISSION),
         ("/console/audit", staff.audit, NEEDS_READ_ACCESS),
     ];
     let operations = vec![

@@ -10,17 +10,17 @@ use std::any::Any;
 use std::sync::Arc;
 
 /// A type-erased ledger query.
-pub(crate) type ErasedQuery =
+pub(crate) type TypeErasedQuery =
     Box<dyn FnOnce(&dyn Connection) -> Result<Box<dyn Any + Send>, ConnectionError> + Send>;
 
 /// Erases the result type of a query.
-pub(crate) fn erase_query<T: Send + 'static>(
+pub(crate) fn erase_query_type<T: Send + 'static>(
     run: impl FnOnce(&dyn Connection) -> Result<T, ConnectionError> + Send + 'static,
-) -> ErasedQuery {
+) -> TypeErasedQuery {
     Box::new(move |books| Ok(Box::new(run(books)?)))
 }
 
-/// Downcasts the result of a [`erase_query`] to its original type.
+/// Downcasts the result of a [`erase_query_type`] to its original type.
 pub(crate) fn downcast_result<T: 'static>(result: Box<dyn Any + Send>) -> T {
     *result.downcast().expect("a result has its query's type")
 }
@@ -31,7 +31,7 @@ pub(crate) fn downcast_result<T: 'static>(result: Box<dyn Any + Send>) -> T {
 /// Returns the error page that explains the failure.
 pub(crate) async fn run_query(
     books: Arc<dyn Connection>,
-    query: ErasedQuery,
+    query: TypeErasedQuery,
 ) -> Result<Box<dyn Any + Send>, Error> {
     let words = MessageCatalog::current();
     let joined = tokio::task::spawn_blocking(move || with_language_sync(words, || query(&*books))).await;

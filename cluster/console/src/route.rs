@@ -11,9 +11,9 @@ use std::sync::Arc;
 
 /// A type-erased handler.
 #[derive(Clone)]
-struct ErasedHandler(Arc<dyn Fn(Request, ConsoleState) -> BoxFuture<'static, Response> + Send + Sync>);
+struct TypeErasedHandler(Arc<dyn Fn(Request, ConsoleState) -> BoxFuture<'static, Response> + Send + Sync>);
 
-impl Handler<(), ConsoleState> for ErasedHandler {
+impl Handler<(), ConsoleState> for TypeErasedHandler {
     type Future = BoxFuture<'static, Response>;
 
     fn call(self, request: Request, site: ConsoleState) -> Self::Future {
@@ -23,8 +23,8 @@ impl Handler<(), ConsoleState> for ErasedHandler {
 
 fn erase_handler_type<T>(
     handler: impl Handler<T, ConsoleState, Future = BoxFuture<'static, Response>>,
-) -> ErasedHandler {
-    ErasedHandler(Arc::new(move |request, site| handler.clone().call(request, site)))
+) -> TypeErasedHandler {
+    TypeErasedHandler(Arc::new(move |request, site| handler.clone().call(request, site)))
 }
 
 /// Creates a GET route for a page.

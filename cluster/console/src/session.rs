@@ -99,7 +99,7 @@ impl Session {
         &self,
         query: impl FnOnce(&dyn Connection) -> Result<T, ConnectionError> + Send + 'static,
     ) -> Result<T, Error> {
-        query::run_query(self.books.clone(), query::erase_query(query)).await.map(query::downcast_result)
+        query::run_query(self.books.clone(), query::erase_query_type(query)).await.map(query::downcast_result)
     }
 
     /// Runs a customer file query on a blocking thread. Returns `None` if there is no customer file.

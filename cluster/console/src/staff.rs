@@ -40,7 +40,7 @@ mod standing;
 mod transfer;
 mod trial_balance;
 
-pub(crate) use access::reason_form;
+pub(crate) use access::proposal_reason_form;
 pub(crate) use files::clean_up_uploads;
 
 use crate::layout;
@@ -54,7 +54,7 @@ use serde_json::Value;
 fn render_product_actions(session: &Session, product: &Value) -> Markup {
     let id = product["id"].as_str().unwrap_or_default();
     layout::render_action_row(
-        &html! { (repricing::render_form_if_permitted(session, product)) (microfinance::cover_policy_form(session, id)) },
+        &html! { (repricing::render_form_if_permitted(session, product)) (microfinance::provision_relief_policy_form(session, id)) },
     )
 }
 
@@ -68,9 +68,9 @@ pub(crate) fn routes() -> Router<ConsoleState> {
     Router::new()
         .route("/console", get(home::home_page))
         .route("/console/", get(home::home_page))
-        .route("/console/periods", post(period::close))
+        .route("/console/periods", post(period::close_accounting_period))
         .route("/console/search", get(search::search_page))
-        .route("/console/customers", get(customer::start))
+        .route("/console/customers", get(customer::customers_start_page))
         .route("/console/customers/{customer}", get(customer::customer_page))
         .route("/console/customers/{customer}/loans", post(lending::disburse_loan))
         .route("/console/customers/{customer}/details", post(details::update_customer_details))
@@ -80,7 +80,7 @@ pub(crate) fn routes() -> Router<ConsoleState> {
         .route("/console/accounts/{account}/pay", post(transfer::handle_payment_form))
         .route("/console/accounts/{account}/reserve", post(transfer::handle_reservation_form))
         .route("/console/accounts/{account}/cash", post(transfer::handle_cash_form))
-        .route("/console/accounts/{account}/standing", post(standing::create))
+        .route("/console/accounts/{account}/standing", post(standing::create_standing_order))
         .route("/console/accounts/{account}/standing/cancel", post(standing::cancel_standing_order))
         .route(
             "/console/accounts/{account}/{act}",
@@ -106,14 +106,14 @@ pub(crate) fn routes() -> Router<ConsoleState> {
             "/console/files/{file}/{what}",
             get(files::download_status_report).merge(post(files::handle_file_decision)),
         )
-        .route("/console/day-end", get(day_end::day_end_page).merge(post(day_end::close)))
+        .route("/console/day-end", get(day_end::day_end_page).merge(post(day_end::start_day_end)))
         .route("/console/portfolio", get(portfolio::portfolio_page))
         .route("/console/products", get(products::products_page))
         .route("/console/products/{product}", get(product_page))
         .route("/console/products/{product}/reprice", post(repricing::submit))
         .route("/console/schedule", get(products::calculator_page))
         .route("/console/trial-balance", get(trial_balance::trial_balance_page))
-        .route("/console/trial-balance/{ledger}/{code}", get(trial_balance::line_accounts_page))
+        .route("/console/trial-balance/{ledger}/{code}", get(trial_balance::trial_balance_accounts_page))
         .route("/console/proposals", get(access::proposals_page))
         .route("/console/proposals/{proposal}/{what}", post(access::decide_proposal))
         .route("/console/audit", get(access::audit_page))

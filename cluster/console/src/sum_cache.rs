@@ -29,10 +29,10 @@ const ERROR_TTL: Duration = Duration::from_secs(5);
 /// The user and the name of the query.
 type AggregateCacheKey = (String, String);
 /// A type-erased aggregate, as in [`query`].
-type ErasedAggregate = Arc<dyn Any + Send + Sync>;
+type TypeErasedAggregate = Arc<dyn Any + Send + Sync>;
 /// A function that calculates an aggregate.
 pub(crate) type AggregateFn =
-    Arc<dyn Fn(&dyn Connection) -> Result<ErasedAggregate, ConnectionError> + Send + Sync>;
+    Arc<dyn Fn(&dyn Connection) -> Result<TypeErasedAggregate, ConnectionError> + Send + Sync>;
 
 /// How long a cached aggregate stays fresh.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -52,7 +52,7 @@ pub(crate) struct CachedAggregate<T: ?Sized = dyn Any + Send + Sync> {
 }
 
 struct CalculatedAggregate {
-    value: ErasedAggregate,
+    value: TypeErasedAggregate,
     /// When the calculation started. The value includes everything before that.
     started_at: Instant,
     duration: Duration,
@@ -77,13 +77,13 @@ struct AggregateCacheState {
 }
 
 impl AggregateCacheState {
-    fn change_count(&self, user: &str) -> u64 {
+    fn user_change_count(&self, user: &str) -> u64 {
         self.changes.get(user).copied().unwrap_or(0)
     }
 }
 
 enum AggregateCacheLookup {
-    Hit(ErasedAggregate, Duration),
+    Hit(TypeErasedAggregate, Duration),
     /// Another task is calculating it.
     InFlight(watch::Receiver<()>),
     /// The caller must calculate it and then drop this sender.
@@ -112,7 +112,7 @@ impl AggregateCache {
         requested_at: Instant,
     ) -> Result<AggregateCacheLookup, Error> {
         let mut cache = self.lock();
-        let changes = cache.change_count(&key.0);
+        let changes = cache.user_change_count(&key.0);
         let is_live = |entry: &AggregateCacheEntry| {
             entry.in_flight.as_ref().is_some_and(is_running)
                 || entry
@@ -154,7 +154,7 @@ impl AggregateCache {
     }
 
     /// Returns the previous value, even if it is stale.
-    fn stale_value(&self, key: &AggregateCacheKey) -> Option<(ErasedAggregate, Duration)> {
+    fn stale_value(&self, key: &AggregateCacheKey) -> Option<(TypeErasedAggregate, Duration)> {
         let cache = self.lock();
         let calculated = cache.entries.get(key)?.calculated.as_ref()?;
         Some((calculated.value.clone(), calculated.started_at.elapsed()))
@@ -231,9 +231,10 @@ impl AggregateCache {
         calculation: AggregateFn,
         done: watch::Sender<()>,
     ) {
-        let (started_at, changes) = (Instant::now(), self.lock().change_count(&key.0));
+        let (started_at, changes) = (Instant::now(), self.lock().user_change_count(&key.0));
         let result =
-            query::run_query(connection, query::erase_query(move |connection| calculation(connection))).await;
+            query::run_query(connection, query::erase_query_type(move |connection| calculation(connection)))
+                .await;
         let calculated = |result| CalculatedAggregate {
             value: query::downcast_result(result),
             started_at,

@@ -135,7 +135,7 @@ async fn settings_files_name_products_and_report_their_errors() {
 }
 
 #[tokio::test]
-async fn takings_loan_is_repaid_by_a_sale_and_secured() {
+async fn takings_loan_is_repaid_from_a_sale_and_collateral_can_be_pledged() {
     let ledger = bank_with_arrears();
     let mut officer = Browser::for_ledger(ledger.clone());
     let (customer, action) =
@@ -224,7 +224,7 @@ async fn product_is_repriced_from_its_page() {
 }
 
 #[tokio::test]
-async fn reminded_loans_of_both_kinds_are_printed_together() {
+async fn reminder_letters_for_instalment_and_takings_loans_share_one_pdf() {
     let ledger = bank_with_arrears();
     let connection: &dyn Connection = &*ledger;
     for line in [

@@ -16,7 +16,7 @@ struct SlowConnection {
 }
 
 impl SlowConnection {
-    fn allow_totals(&self, is_allowed: bool) {
+    fn set_totals_unblocked(&self, is_allowed: bool) {
         *self.is_allowed.lock().unwrap() = is_allowed;
         self.allowed_changed.notify_all();
     }
@@ -65,12 +65,12 @@ async fn page_shows_progress_until_totals_are_ready() {
     );
     // Pages that need no totals load immediately, and no page waits for the product list.
     assert!(manager.open("/console/customers/1001").await.visible_text().contains("Disburse a loan"));
-    connection.allow_totals(true);
+    connection.set_totals_unblocked(true);
     let ready_text = manager.open("/console/portfolio").await.visible_text();
     assert!(ready_text.contains("Open loans 40") && !ready_text.contains("being calculated"), "{ready_text}");
 
     // After a change, the user sees the previous totals until the new ones are ready.
-    connection.allow_totals(false);
+    connection.set_totals_unblocked(false);
     let customer = manager.open("/console/customers/1001").await;
     let opened = manager.submit(&customer, "/console/accounts", &[("currency", "CNY")]).await;
     assert_eq!(opened.status, 303);
@@ -80,6 +80,6 @@ async fn page_shows_progress_until_totals_are_ready() {
         "{stale_text}"
     );
     connection.should_fail.store(true, Ordering::Relaxed);
-    connection.allow_totals(true);
+    connection.set_totals_unblocked(true);
     assert!(manager.open("/console/portfolio").await.visible_text().contains("nobody adds it up"));
 }

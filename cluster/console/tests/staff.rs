@@ -246,7 +246,7 @@ async fn invalid_loan_terms_are_reported() {
 }
 
 #[tokio::test]
-async fn each_amount_links_to_its_entries() {
+async fn trial_balance_amounts_link_to_their_entries() {
     let mut manager = Browser::for_ledger(bank());
     let balance = manager.open("/console/trial-balance").await;
     assert_shows(&balance, &["code 1 2 0.00 1,000.00", "code 1001 1 1,000.00 0.00"]);
@@ -263,7 +263,7 @@ async fn each_amount_links_to_its_entries() {
     );
 }
 
-const SALARIES: &str = r#"{"message_id":"SALARIES-1","initiator":"Employer"}
+const SALARY_PAYMENT_FILE: &str = r#"{"message_id":"SALARIES-1","initiator":"Employer"}
 {"id":"E1","act":"transfer","debit_account":"1001","credit_account":"1002","amount":"100.00","currency":"CNY","remittance":"<script>alert(1)</script>"}
 {"id":"E2","act":"transfer","debit_account":"1001","credit_account":"9","amount":"5.00","currency":"CNY"}
 "#;
@@ -275,7 +275,8 @@ async fn payment_file_is_previewed_approved_and_reported() {
     let host = EmbeddedHost::without_login(ledger.clone()).with_files_directory(dir.path());
     let mut teller = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
     let page = teller.open("/console/files").await;
-    let preview = teller.upload(&page, "/console/files/check", ("salaries.ndjson", SALARIES)).await;
+    let preview =
+        teller.upload(&page, "/console/files/check", ("salaries.ndjson", SALARY_PAYMENT_FILE)).await;
     assert_shows(
         &preview,
         &[
@@ -492,7 +493,7 @@ async fn customer_names_are_displayed_until_erased() {
 }
 
 #[tokio::test]
-async fn known_identity_number_needs_confirmation() {
+async fn duplicate_identity_number_needs_confirmation() {
     let directory = tempfile::tempdir().unwrap();
     let customers = Arc::new(CustomerStore::new(directory.path().join("customers"), 0));
     let host = EmbeddedHost::without_login(bank()).with_customer_file(customers);

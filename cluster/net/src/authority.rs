@@ -23,7 +23,7 @@ use x509_parser::{parse_x509_certificate, parse_x509_crl};
 /// Validity of a CA certificate, in days.
 const CA_VALIDITY_DAYS: i64 = 3_650;
 /// Default validity of node and client certificates, in days. Strict clients reject longer ones.
-pub const CERTIFICATE_DAYS: u16 = 365;
+pub const CERTIFICATE_VALIDITY_DAYS: u16 = 365;
 /// Nominal validity of a CRL, in days. A CRL applies until it is superseded, but some clients require an
 /// expiry date.
 const CRL_VALIDITY_DAYS: i64 = 3_650;
@@ -61,7 +61,11 @@ fn new_serial() -> Result<SerialNumber, NetError> {
 }
 
 /// Sets the parameters that strict TLS implementations require in every node and client certificate.
-fn set_leaf_params(params: &mut CertificateParams, name: &str, days: i64) -> Result<(), NetError> {
+fn set_leaf_certificate_params(
+    params: &mut CertificateParams,
+    name: &str,
+    days: i64,
+) -> Result<(), NetError> {
     params.serial_number = Some(new_serial()?);
     params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::ExplicitNoCa;
@@ -106,7 +110,7 @@ impl CertificateAuthority {
     /// Issues a certificate for `names` and returns it with its key, both in PEM. A node's names are its
     /// [`node_name`](crate::node_name) plus the host names and addresses that clients use to reach it.
     pub fn issue(&self, names: &[String]) -> Result<(String, String), NetError> {
-        self.issue_for_days(names, CERTIFICATE_DAYS)
+        self.issue_for_days(names, CERTIFICATE_VALIDITY_DAYS)
     }
 
     /// Issues a certificate like `issue`, valid for `days` days.
@@ -119,7 +123,7 @@ impl CertificateAuthority {
         let key = KeyPair::generate().map_err(|error| security_error("generating a key", error))?;
         let mut params = CertificateParams::new(names.to_vec())
             .map_err(|error| security_error("subject alternative names", error))?;
-        set_leaf_params(&mut params, names.first().map_or("fen", String::as_str), days)?;
+        set_leaf_certificate_params(&mut params, names.first().map_or("fen", String::as_str), days)?;
         params.extended_key_usages.insert(0, ExtendedKeyUsagePurpose::ServerAuth);
         let certificate =
             params.signed_by(&key, &self.issuer).map_err(|error| security_error("signing", error))?;
@@ -143,7 +147,7 @@ impl CertificateAuthority {
         let uri = uri.try_into().map_err(|error| security_error("subject alternative names", error))?;
         csr.params = CertificateParams::default();
         csr.params.subject_alt_names = vec![SanType::URI(uri)];
-        set_leaf_params(&mut csr.params, name, i64::from(days))?;
+        set_leaf_certificate_params(&mut csr.params, name, i64::from(days))?;
         let certificate = csr.signed_by(&self.issuer).map_err(|error| security_error("signing", error))?;
         Ok(certificate.pem())
     }

@@ -32,13 +32,13 @@ pub(crate) fn decode_rejection(encoded: &str) -> String {
 }
 
 /// Returns the prefix of every reason that reports a stale disk on this node.
-pub(crate) fn stale_disk_prefix(node: NodeId) -> String {
+pub(crate) fn stale_disk_message_prefix(node: NodeId) -> String {
     format!("{node} runs on an older copy of its disk")
 }
 
 /// Returns whether a reason reports a stale disk on this node.
 pub(crate) fn is_stale_disk(reason: &str, node: NodeId) -> bool {
-    reason.starts_with(&stale_disk_prefix(node))
+    reason.starts_with(&stale_disk_message_prefix(node))
 }
 
 impl NetError {

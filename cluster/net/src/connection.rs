@@ -8,7 +8,7 @@ use tokio::sync::mpsc::Receiver;
 /// Maximum number of frames queued for writing before senders get backpressure.
 pub(crate) const QUEUE_FRAMES_MAX: usize = 64;
 /// Time limit for an unauthenticated peer to complete the handshake.
-pub(crate) const HANDSHAKE_SECONDS_MAX: u64 = 5;
+pub(crate) const HANDSHAKE_TIMEOUT_SECONDS: u64 = 5;
 
 /// Writes queued frames until the queue is closed. All frames that are already queued are sent in one flush.
 pub(crate) async fn write_queued_frames<W: AsyncWrite + Unpin>(

@@ -152,7 +152,8 @@ impl Credentials {
         let current = self.current.borrow().clone();
         let certificate = certificate_expiry(&current.pem.certificate)?;
         Some(
-            latest_expiry(&current.pem.authority).map_or(certificate, |authority| authority.min(certificate)),
+            latest_certificate_expiry(&current.pem.authority)
+                .map_or(certificate, |authority| authority.min(certificate)),
         )
     }
 
@@ -178,7 +179,7 @@ impl Credentials {
         // Verify at a fixed time, so that certificate expiry does not close an established connection.
         let connected_at = UnixTime::now();
         loop {
-            if current.borrow_and_update().has_revoked(chain, connected_at) {
+            if current.borrow_and_update().is_chain_revoked(chain, connected_at) {
                 return;
             }
             if current.changed().await.is_err() {
@@ -281,7 +282,7 @@ impl TlsState {
         })
     }
 
-    fn has_revoked(&self, chain: &[CertificateDer<'static>], at: UnixTime) -> bool {
+    fn is_chain_revoked(&self, chain: &[CertificateDer<'static>], at: UnixTime) -> bool {
         let Some((leaf, intermediates)) = chain.split_first() else { return false };
         let verified = self.verifier.verify_client_cert(leaf, intermediates, at);
         matches!(verified, Err(rustls::Error::InvalidCertificate(CertificateError::Revoked)))
@@ -376,7 +377,7 @@ pub fn certificate_expiry(pem: &str) -> Option<i64> {
 }
 
 /// Returns the latest expiry among all certificates in PEM text, in Unix seconds.
-pub(crate) fn latest_expiry(pem: &str) -> Option<i64> {
+pub(crate) fn latest_certificate_expiry(pem: &str) -> Option<i64> {
     let all = CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(Result::ok);
     let expiry = |der: CertificateDer<'_>| {
         let (_, certificate) = x509_parser::parse_x509_certificate(&der).ok()?;

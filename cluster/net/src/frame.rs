@@ -14,13 +14,13 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 /// Size of a frame header in bytes.
 pub const HEADER_BYTES: usize = 32;
 /// Time limit for receiving a frame, from its first byte to its last.
-const FRAME_SECONDS_MAX: u64 = 30;
+const FRAME_READ_TIMEOUT_SECONDS: u64 = 30;
 const MAGIC: [u8; 4] = *b"FEN1";
 /// Parts of at least this size are written without copying; smaller ones are buffered first.
 const COALESCE_BELOW_BYTES: usize = 16 * 1024;
 /// Maximum buffer that a reader allocates before any body bytes arrive, so that a declared length alone
 /// cannot exhaust memory. A full batch of transfers fits, so it is not copied to a larger buffer.
-const RESERVE_BYTES_MAX: usize = 1_280 * 1024;
+const BODY_PREALLOCATION_BYTES_MAX: usize = 1_280 * 1024;
 /// A received body ends at a multiple of this from the start of its buffer. Log entries are at the end of a body and
 /// have such a length, so their records are aligned and can be applied in place.
 const BODY_END_ALIGNMENT: usize = 16;
@@ -73,7 +73,7 @@ impl FrameKind {
     /// Indicates that the caller wants no further responses for this id.
     pub const END: Self = Self(4);
     /// The first value available to users of this crate.
-    pub const FIRST_FREE: u16 = 16;
+    pub const FIRST_APPLICATION_KIND: u16 = 16;
 }
 
 /// A frame body in one or more parts, so that entries can be sent without copying.
@@ -200,7 +200,7 @@ impl<W: AsyncWrite + Unpin> CoalescingFrameWriter<W> {
 }
 
 /// Reads the next frame, or returns `None` if the stream ends at a frame boundary. Once started, a frame must
-/// arrive completely within [`FRAME_SECONDS_MAX`].
+/// arrive completely within [`FRAME_READ_TIMEOUT_SECONDS`].
 pub(crate) async fn read<R: AsyncRead + Unpin>(
     stream: &mut R,
     stream_kind: StreamKind,
@@ -210,12 +210,12 @@ pub(crate) async fn read<R: AsyncRead + Unpin>(
     if bytes_read == 0 {
         return Ok(None);
     }
-    let limit = Duration::from_secs(FRAME_SECONDS_MAX);
-    let rest = tokio::time::timeout(limit, read_rest(stream, stream_kind, header, bytes_read)).await;
-    rest.unwrap_or(Err(NetError::Timeout { milliseconds: FRAME_SECONDS_MAX * 1_000 })).map(Some)
+    let limit = Duration::from_secs(FRAME_READ_TIMEOUT_SECONDS);
+    let rest = tokio::time::timeout(limit, read_rest_of_frame(stream, stream_kind, header, bytes_read)).await;
+    rest.unwrap_or(Err(NetError::Timeout { milliseconds: FRAME_READ_TIMEOUT_SECONDS * 1_000 })).map(Some)
 }
 
-async fn read_rest<R: AsyncRead + Unpin>(
+async fn read_rest_of_frame<R: AsyncRead + Unpin>(
     stream: &mut R,
     stream_kind: StreamKind,
     mut header: [u8; HEADER_BYTES],
@@ -241,7 +241,7 @@ async fn read_rest<R: AsyncRead + Unpin>(
     }
     let padding = bytes.next_multiple_of(BODY_END_ALIGNMENT) - bytes;
     let padded_bytes = padding + bytes;
-    let mut body = BytesMut::with_capacity(padded_bytes.min(RESERVE_BYTES_MAX));
+    let mut body = BytesMut::with_capacity(padded_bytes.min(BODY_PREALLOCATION_BYTES_MAX));
     body.resize(padding, 0);
     let mut rest = stream.take(u64::from(u32_at(12)));
     while body.len() < padded_bytes {

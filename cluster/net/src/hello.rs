@@ -97,7 +97,8 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     // The node that responds at its own address is authoritative for its start id, so skip that check.
     let admission = peer_versions.admit(reply.from, Incarnation { start_id: 0, ..incarnation });
     admission.map_err(|error| NetError::Security(error.to_string()))?;
-    let disk_check = peer_versions.compare_disks((hello.from, reply.from), &body[HELLO_BYTES..], true);
+    let disk_check =
+        peer_versions.check_for_stale_disks((hello.from, reply.from), &body[HELLO_BYTES..], true);
     disk_check.map_err(|error| NetError::Security(error.to_string()))?;
     peer_versions.record_response(reply.from, incarnation);
     Ok(protocol)
@@ -120,7 +121,7 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
             peer_versions.negotiate_protocol(hello.release)?;
             let hello = validate_hello(hello, local, certificate)?;
             peer_versions.admit(hello.from, Incarnation::decode(&bytes[HELLO_BYTES..]))?;
-            peer_versions.compare_disks((local.1, hello.from), &bytes[HELLO_BYTES..], false)?;
+            peer_versions.check_for_stale_disks((local.1, hello.from), &bytes[HELLO_BYTES..], false)?;
             Ok(hello)
         })
     } else {
@@ -160,7 +161,7 @@ fn validate_hello(
         return Err(NetError::Rejected(format!("the caller expected {}; this is {}", hello.to, local.1)));
     }
     if let Some(certificate) = certificate {
-        SecurityMode::check_name(certificate, &node_name(hello.from))?;
+        SecurityMode::check_certificate_name(certificate, &node_name(hello.from))?;
     }
     Ok(hello)
 }

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 /// How long a start id observed at a node's address stays valid. Nodes are polled once a second, and a
 /// restart takes longer than that.
-const OBSERVATION_TTL: Duration = Duration::from_millis(1_500);
+const PEER_START_ID_TTL: Duration = Duration::from_millis(1_500);
 
 /// How long a rejection is reported. Each further attempt extends the period.
 const REJECTION_TTL: Duration = Duration::from_secs(10);
@@ -222,7 +222,7 @@ impl KnownPeers {
         let observed = self
             .observed
             .get(&node.0)
-            .filter(|(start_id, at)| *start_id != 0 && at.elapsed() < OBSERVATION_TTL);
+            .filter(|(start_id, at)| *start_id != 0 && at.elapsed() < PEER_START_ID_TTL);
         if incarnation.start_id != 0
             && observed.is_some_and(|(start_id, _)| *start_id != incarnation.start_id)
         {
@@ -255,7 +255,7 @@ mod tests {
         known.record_incarnation(NodeId(2), Incarnation { data_dir_id: 22, start_id: 5 });
         assert_eq!(rejected(&known, 2, 22, 6), Some(PeerRejection::Duplicate));
         assert_eq!(rejected(&known, 2, 22, 5), None);
-        tokio::time::advance(OBSERVATION_TTL).await;
+        tokio::time::advance(PEER_START_ID_TTL).await;
         assert_eq!(rejected(&known, 2, 22, 6), None, "the node was restarted");
         known.record_incarnation(NodeId(2), Incarnation { data_dir_id: 22, start_id: 6 });
         known.forget_start_id(NodeId(2));

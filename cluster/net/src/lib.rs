@@ -33,7 +33,7 @@ mod security;
 mod stale_disk;
 mod transport;
 
-pub use authority::{CERTIFICATE_DAYS, CertificateAuthority};
+pub use authority::{CERTIFICATE_VALIDITY_DAYS, CertificateAuthority};
 pub use compat_0_2_0_3::OVERLOADED_REASON;
 pub use credentials::{
     CertificateId, ClientAuth, Credentials, PemBundle, certificate_expiry, newest_crls, revoked_certificates,
@@ -49,8 +49,10 @@ pub use links::{CallSender, Link, LinkCall, LinkPool};
 pub use listener::{ListenerHandle, PeerListener, ResponseQueue, Session, SessionFactory};
 pub use log_limiter::LogRateLimiter;
 pub use release::{INITIAL_BEHAVIOUR, PeerVersions, ReleaseVersions};
-pub use security::{ClientAcceptor, NODES_NAME, RemoteIdentity, SecurityMode, certificate_names, node_name};
-pub use stale_disk::{DiskHistory, NodeStart, ObservedDisk, ObservedLog, StaleDiskError};
+pub use security::{
+    ClientAcceptor, RemoteIdentity, SHARED_NODE_DNS_NAME, SecurityMode, certificate_names, node_name,
+};
+pub use stale_disk::{DiskHistory, NodeStart, ObservedDiskState, ObservedLogState, StaleDiskError};
 pub use transport::{
     Acceptor, BoxedStream, Stream, TcpTransport, Transport, TransportFuture, bind_tcp_listener,
 };

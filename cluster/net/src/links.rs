@@ -5,7 +5,7 @@
 //! decides what to do. While a peer is unreachable, calls to it fail immediately, except for one connection
 //! attempt per backoff interval.
 
-use crate::connection::{HANDSHAKE_SECONDS_MAX, QUEUE_FRAMES_MAX, write_queued_frames};
+use crate::connection::{HANDSHAKE_TIMEOUT_SECONDS, QUEUE_FRAMES_MAX, write_queued_frames};
 use crate::frame::{self, Frame, FrameBody, FrameKind, StreamKind};
 use crate::hello::{self, Hello};
 use crate::transport::{BoxedStream, TcpTransport, Transport};
@@ -22,7 +22,7 @@ use tokio::time::Instant;
 
 /// Maximum number of responses buffered for one call. A peer that sends more than was requested is
 /// disconnected.
-const RESPONSES_MAX: usize = 1_024;
+const BUFFERED_RESPONSES_MAX: usize = 1_024;
 const BACKOFF_INITIAL: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
@@ -147,7 +147,7 @@ impl Link {
     /// Starts an exchange of frames under a new id.
     pub fn open(&self) -> LinkCall {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-        let (sender, responses) = mpsc::channel(RESPONSES_MAX);
+        let (sender, responses) = mpsc::channel(BUFFERED_RESPONSES_MAX);
         self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).insert(id, sender);
         LinkCall { link: self.clone(), id, responses, sends_end_on_drop: false }
     }
@@ -303,11 +303,11 @@ impl Dialler {
     }
 
     async fn dial(&self) -> Result<(BoxedStream, Option<RemoteIdentity>, u16), NetError> {
-        let handshake_timeout = Duration::from_secs(HANDSHAKE_SECONDS_MAX);
-        let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_SECONDS_MAX * 1_000 };
+        let handshake_timeout = Duration::from_secs(HANDSHAKE_TIMEOUT_SECONDS);
+        let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_TIMEOUT_SECONDS * 1_000 };
         let (mut pipe, peer) =
             tokio::time::timeout(handshake_timeout, self.connect()).await.map_err(|_| timeout_error)??;
-        let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_SECONDS_MAX * 1_000 };
+        let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_TIMEOUT_SECONDS * 1_000 };
         let protocol = tokio::time::timeout(
             handshake_timeout,
             hello::client_handshake(&mut pipe, self.hello, &self.peer_versions),

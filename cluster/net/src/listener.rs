@@ -1,6 +1,6 @@
 //! The server side: accepts connections, identifies the peers, and dispatches their frames in order.
 
-use crate::connection::{HANDSHAKE_SECONDS_MAX, QUEUE_FRAMES_MAX, write_queued_frames};
+use crate::connection::{HANDSHAKE_TIMEOUT_SECONDS, QUEUE_FRAMES_MAX, write_queued_frames};
 use crate::frame::{self, Frame, FrameBody, FrameKind, StreamKind};
 use crate::hello::{self, Hello};
 use crate::log_limiter::LogRateLimiter;
@@ -187,8 +187,8 @@ async fn handle_connection(
     (security, versions): (SecurityMode, &PeerVersions),
     sessions: &dyn SessionFactory,
 ) -> Result<(), NetError> {
-    let timeout = Duration::from_secs(HANDSHAKE_SECONDS_MAX);
-    let timed_out = || NetError::Timeout { milliseconds: HANDSHAKE_SECONDS_MAX * 1_000 };
+    let timeout = Duration::from_secs(HANDSHAKE_TIMEOUT_SECONDS);
+    let timed_out = || NetError::Timeout { milliseconds: HANDSHAKE_TIMEOUT_SECONDS * 1_000 };
     let handshake = async {
         let (mut connection, caller) = tls_handshake(stream, security).await?;
         let certificate = caller.as_ref().and_then(RemoteIdentity::certificate);

@@ -6,9 +6,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Minimum interval between two reports of the same error.
-const REPORT_INTERVAL: Duration = Duration::from_mins(1);
+const REPEATED_ERROR_LOG_INTERVAL: Duration = Duration::from_mins(1);
 /// Maximum number of distinct errors tracked.
-const KINDS_MAX: usize = 1_000;
+const DISTINCT_ERRORS_MAX: usize = 1_000;
 
 /// Rate limiter for recurring errors.
 #[derive(Default)]
@@ -21,12 +21,12 @@ impl LogRateLimiter {
     /// last report.
     pub fn record_occurrence(&self, kind: String) -> Option<u64> {
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
-        if reported.len() >= KINDS_MAX {
-            reported.retain(|_, (reported_at, _)| reported_at.elapsed() < REPORT_INTERVAL);
+        if reported.len() >= DISTINCT_ERRORS_MAX {
+            reported.retain(|_, (reported_at, _)| reported_at.elapsed() < REPEATED_ERROR_LOG_INTERVAL);
         }
-        let is_full = reported.len() >= KINDS_MAX;
+        let is_full = reported.len() >= DISTINCT_ERRORS_MAX;
         match reported.get_mut(&kind) {
-            Some((reported_at, count)) if reported_at.elapsed() < REPORT_INTERVAL => {
+            Some((reported_at, count)) if reported_at.elapsed() < REPEATED_ERROR_LOG_INTERVAL => {
                 *count += 1;
                 None
             }
@@ -54,7 +54,7 @@ mod tests {
         let record = || limiter.record_occurrence("10.0.0.7: no certificate".to_owned());
         assert_eq!((record(), record(), record()), (Some(1), None, None));
         assert_eq!(limiter.record_occurrence("another".to_owned()), Some(1));
-        tokio::time::advance(REPORT_INTERVAL).await;
+        tokio::time::advance(REPEATED_ERROR_LOG_INTERVAL).await;
         assert_eq!((record(), record()), (Some(3), None));
     }
 }

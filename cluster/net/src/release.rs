@@ -111,8 +111,8 @@ impl PeerVersions {
     ///
     /// # Errors
     /// Returns the reason if the node is known to run on a stale copy of its disk.
-    pub fn start_participating(&self) -> Result<(), StaleDiskError> {
-        self.disk.start_participating()
+    pub fn start_raft_participation(&self) -> Result<(), StaleDiskError> {
+        self.disk.start_raft_participation()
     }
 
     /// Encodes the trailer of a hello to the given peer.
@@ -122,7 +122,7 @@ impl PeerVersions {
 
     /// Uses the trailer of a peer's hello to check that neither node runs on a stale disk. A peer that has
     /// responded to a hello has learned what this node observed of its disk.
-    pub(crate) fn compare_disks(
+    pub(crate) fn check_for_stale_disks(
         &self,
         (local, peer): (NodeId, NodeId),
         trailer: &[u8],

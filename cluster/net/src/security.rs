@@ -16,7 +16,7 @@ pub fn node_name(node: NodeId) -> String {
 }
 
 /// The name shared by all node certificates, so that clients can trust whichever node they reach.
-pub const NODES_NAME: &str = "nodes.fen";
+pub const SHARED_NODE_DNS_NAME: &str = "nodes.fen";
 
 /// The security mode of connections.
 #[derive(Clone)]
@@ -104,14 +104,14 @@ pub(crate) fn handshake_error(other: &str, error: io::Error) -> NetError {
         return NetError::Io(error);
     }
     let reason = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
-    match reason.and_then(|reason| certificate_reason(other, reason)) {
+    match reason.and_then(|reason| describe_certificate_error(other, reason)) {
         Some(message) => NetError::Security(message),
         None => security_error("handshake", error),
     }
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "rustls adds variants; its own messages cover the rest")]
-fn certificate_reason(other: &str, error: &rustls::Error) -> Option<String> {
+fn describe_certificate_error(other: &str, error: &rustls::Error) -> Option<String> {
     use rustls::{AlertDescription as Alert, CertificateError as Wrong, Error};
     Some(match error {
         Error::NoCertificatesPresented => format!("{other} presented no certificate"),
@@ -162,7 +162,7 @@ impl SecurityMode {
         Ok(Self::Mutual(Credentials::new(PemBundle::of(ca, certificate, key))?))
     }
 
-    pub(crate) fn check_name(certificate: &[u8], name: &str) -> Result<(), NetError> {
+    pub(crate) fn check_certificate_name(certificate: &[u8], name: &str) -> Result<(), NetError> {
         let der = CertificateDer::from(certificate);
         let parsed = webpki::EndEntityCert::try_from(&der)
             .map_err(|error| security_error("peer's certificate", error))?;
@@ -260,7 +260,7 @@ mod tests {
     #[test]
     fn revocation_lists_are_numbered_and_cumulative() {
         let ca = CertificateAuthority::create().unwrap();
-        let (key, request) = rcgen_request();
+        let (key, request) = sample_key_and_csr();
         // Two certificates issued from one signing request are distinct.
         let [first, second] =
             [(); 2].map(|()| ca.sign_request(&request, ("clerk", "fen://person/clerk"), 1).unwrap());
@@ -286,7 +286,7 @@ mod tests {
         assert!(credentials.is_revoked(&id(&first)) && !credentials.is_revoked(&id(&second)));
     }
 
-    fn rcgen_request() -> (String, String) {
+    fn sample_key_and_csr() -> (String, String) {
         let key = rcgen::KeyPair::generate().unwrap();
         let request = rcgen::CertificateParams::default().serialize_request(&key).unwrap();
         (key.serialize_pem(), request.pem().unwrap())

@@ -12,7 +12,7 @@
 //! information and ignores it on receipt.
 
 use crate::NodeId;
-use crate::compat_0_2_0_3::{is_stale_disk, stale_disk_prefix};
+use crate::compat_0_2_0_3::{is_stale_disk, stale_disk_message_prefix};
 use crate::known_peers::{Incarnation, data_dir_mismatch_message};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -22,7 +22,7 @@ use thiserror::Error;
 use tokio::sync::watch;
 
 /// Maximum number of groups in a hello: the maximum number of shards, plus the cluster directory.
-const LOGS_MAX: usize = 4_096;
+const OBSERVED_LOGS_MAX: usize = 4_096;
 
 /// One start of a node.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -37,7 +37,7 @@ pub struct NodeStart {
 
 /// The state of one group's log that is known to have been on a node's disk.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct ObservedLog {
+pub struct ObservedLogState {
     /// The group id.
     pub group: u32,
     /// The term of the latest committed entry that the node has acknowledged.
@@ -50,11 +50,11 @@ pub struct ObservedLog {
 
 /// One node's observations of another node's disk.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct ObservedDisk {
+pub struct ObservedDiskState {
     /// The latest start.
     pub start: NodeStart,
     /// The observed state of each log on the disk.
-    pub logs: Vec<ObservedLog>,
+    pub logs: Vec<ObservedLogState>,
 }
 
 /// A node's record of the state of its own disk and its peers' disks.
@@ -62,12 +62,12 @@ pub trait DiskHistory: Send + Sync + Debug {
     /// Returns the start counter of this node's data directory, or zero if the start could not be counted.
     fn start_number(&self) -> u64;
     /// Returns the observations of a peer's disk.
-    fn observed(&self, peer: NodeId) -> ObservedDisk;
+    fn observed(&self, peer: NodeId) -> ObservedDiskState;
     /// Records that a peer has presented this start and is aware of its earlier ones.
     fn record_start(&self, peer: NodeId, start: NodeStart);
     /// Describes the state that a peer has observed but this node's disk lacks. Returns `None` if nothing is
     /// missing.
-    fn describe_state_missing_from_disk(&self, observed: &ObservedDisk) -> Option<String>;
+    fn describe_state_missing_from_disk(&self, observed: &ObservedDiskState) -> Option<String>;
 }
 
 /// The evidence that a node runs on a stale copy of its disk.
@@ -117,7 +117,7 @@ fn rejection_message(node: NodeId, cause: &str) -> String {
         "{}: {cause}. It has lost log entries or votes and does not participate in the cluster, so \
          that no payment is lost. Restore its latest disk, or replace the node: fen cluster \
          replace-node --lost {}",
-        stale_disk_prefix(node),
+        stale_disk_message_prefix(node),
         node.0
     )
 }
@@ -159,7 +159,7 @@ impl LocalDisk {
     }
 
     /// Marks this start as participating, or returns the reason if its disk is known to be stale.
-    pub(crate) fn start_participating(&self) -> Result<(), StaleDiskError> {
+    pub(crate) fn start_raft_participation(&self) -> Result<(), StaleDiskError> {
         let stale = self.stale.borrow();
         if stale.is_none() {
             self.is_participating.store(true, Ordering::SeqCst);
@@ -185,8 +185,13 @@ impl LocalDisk {
         let Some(history) = &self.history else { return Vec::new() };
         let is_stale = self.stale.borrow().is_some();
         let is_void = is_stale && !self.is_participating.load(Ordering::SeqCst);
-        DiskTrailer { number: history.start_number(), is_stale, is_void, observed: history.observed(to) }
-            .encode()
+        DiskStateHelloTrailer {
+            number: history.start_number(),
+            is_stale,
+            is_void,
+            observed: history.observed(to),
+        }
+        .encode()
     }
 
     /// Checks a peer's hello against the local record. The peer's claims about this node are its own
@@ -201,7 +206,7 @@ impl LocalDisk {
         if let Some(reason) = &*self.stale.borrow() {
             return Err(StaleDisk::Local(reason.clone()));
         }
-        let trailer = DiskTrailer::decode(trailer);
+        let trailer = DiskStateHelloTrailer::decode(trailer);
         let start =
             NodeStart { data_dir_id: identity.data_dir_id, number: trailer.number, nonce: identity.start_id };
         let Some(history) = &self.history else { return Ok(start) };
@@ -241,7 +246,7 @@ impl LocalDisk {
         (local, identity): (NodeId, Incarnation),
         trailer: &[u8],
     ) -> Option<String> {
-        let observed = DiskTrailer::decode(trailer).observed.start.data_dir_id;
+        let observed = DiskStateHelloTrailer::decode(trailer).observed.start.data_dir_id;
         let is_other = self.history.is_some() && observed != 0 && observed != identity.data_dir_id;
         is_other.then(|| data_dir_mismatch_message(local))
     }
@@ -270,18 +275,18 @@ impl LocalDisk {
 
 /// The data that follows [`Incarnation`] in a hello. Later releases may append more.
 #[derive(Default, PartialEq, Eq, Debug)]
-struct DiskTrailer {
+struct DiskStateHelloTrailer {
     number: u64,
     is_stale: bool,
     /// Whether the node is stale and detected this before it participated.
     is_void: bool,
-    observed: ObservedDisk,
+    observed: ObservedDiskState,
 }
 
-impl DiskTrailer {
+impl DiskStateHelloTrailer {
     fn encode(&self) -> Vec<u8> {
-        let ObservedDisk { start, logs } = &self.observed;
-        let logs = &logs[..logs.len().min(LOGS_MAX)];
+        let ObservedDiskState { start, logs } = &self.observed;
+        let logs = &logs[..logs.len().min(OBSERVED_LOGS_MAX)];
         let flags = u64::from(self.is_stale) | u64::from(self.is_void) << 1;
         let words = [self.number, flags, start.data_dir_id, start.number, start.nonce];
         let words = words.into_iter().chain([logs.len() as u64]);
@@ -297,17 +302,17 @@ impl DiskTrailer {
             let mut next = || words.next();
             let (number, flags) = (next()?, next()?);
             let start = NodeStart { data_dir_id: next()?, number: next()?, nonce: next()? };
-            let count = usize::try_from(next()?).ok().filter(|count| *count <= LOGS_MAX)?;
+            let count = usize::try_from(next()?).ok().filter(|count| *count <= OBSERVED_LOGS_MAX)?;
             let mut logs = Vec::new();
             for _log in 0..count {
                 let group = u32::try_from(next()?).ok()?;
-                logs.push(ObservedLog { group, term: next()?, index: next()?, voted_term: next()? });
+                logs.push(ObservedLogState { group, term: next()?, index: next()?, voted_term: next()? });
             }
             Some(Self {
                 number,
                 is_stale: flags & 1 != 0,
                 is_void: flags & 2 != 0,
-                observed: ObservedDisk { start, logs },
+                observed: ObservedDiskState { start, logs },
             })
         };
         read().unwrap_or_default()
@@ -326,13 +331,13 @@ mod tests {
         fn start_number(&self) -> u64 {
             self.0.number
         }
-        fn observed(&self, _peer: NodeId) -> ObservedDisk {
-            ObservedDisk { start: *self.1.lock().unwrap(), logs: Vec::new() }
+        fn observed(&self, _peer: NodeId) -> ObservedDiskState {
+            ObservedDiskState { start: *self.1.lock().unwrap(), logs: Vec::new() }
         }
         fn record_start(&self, _peer: NodeId, start: NodeStart) {
             *self.1.lock().unwrap() = start;
         }
-        fn describe_state_missing_from_disk(&self, observed: &ObservedDisk) -> Option<String> {
+        fn describe_state_missing_from_disk(&self, observed: &ObservedDiskState) -> Option<String> {
             (observed.start.number > self.0.number).then(|| format!("start {}", observed.start.number))
         }
     }
@@ -354,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn peer_with_earlier_start_is_rejected_and_named() {
+    fn peer_with_an_older_start_counter_is_rejected_as_stale() {
         let local_disk = test_local_disk(start(4, 40), start(7, 70));
         let presented = |number, token| {
             check_peer(&local_disk, &test_local_disk(start(number, token), NodeStart::default()), token)
@@ -399,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn latest_disk_can_be_restored_unless_copy_participated() {
+    fn latest_disk_is_accepted_unless_a_stale_copy_took_part_in_raft() {
         for is_participating in [false, true] {
             let local_disk = test_local_disk(start(1, 10), start(4, 40));
             for number in [5, 6] {
@@ -407,12 +412,12 @@ mod tests {
                 let presented = check_peer(&local_disk, &copy, 99).ok().unwrap();
                 local_disk.record_start(NodeId(1), presented);
                 if is_participating {
-                    copy.start_participating().unwrap();
+                    copy.start_raft_participation().unwrap();
                 }
                 copy.mark_stale(StaleDiskError::HelloRejected {
                     reason: "another peer knows better".to_owned(),
                 });
-                assert!(copy.start_participating().is_err());
+                assert!(copy.start_raft_participation().is_err());
                 assert!(check_peer(&local_disk, &copy, 99).is_err());
                 // Its response to another hello may arrive late.
                 local_disk.record_start(NodeId(1), presented);
@@ -424,17 +429,21 @@ mod tests {
 
     #[test]
     fn trailer_round_trips_and_truncated_input_is_ignored() {
-        let logs = (1..4).map(|group| ObservedLog { group, term: 2, index: 9, voted_term: 3 }).collect();
-        let trailer = DiskTrailer {
+        let logs = (1..4).map(|group| ObservedLogState { group, term: 2, index: 9, voted_term: 3 }).collect();
+        let trailer = DiskStateHelloTrailer {
             number: 5,
             is_stale: true,
             is_void: true,
-            observed: ObservedDisk { start: start(6, 60), logs },
+            observed: ObservedDiskState { start: start(6, 60), logs },
         };
         let bytes = trailer.encode();
-        assert_eq!(DiskTrailer::decode(&bytes), trailer);
+        assert_eq!(DiskStateHelloTrailer::decode(&bytes), trailer);
         for length in 0..bytes.len() {
-            assert_eq!(DiskTrailer::decode(&bytes[..length]), DiskTrailer::default(), "{length} bytes");
+            assert_eq!(
+                DiskStateHelloTrailer::decode(&bytes[..length]),
+                DiskStateHelloTrailer::default(),
+                "{length} bytes"
+            );
         }
     }
 }

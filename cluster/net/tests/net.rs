@@ -15,21 +15,21 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const CLUSTER: ClusterId = ClusterId(7);
-const REQUEST: FrameKind = FrameKind(FrameKind::FIRST_FREE);
+const REQUEST: FrameKind = FrameKind(FrameKind::FIRST_APPLICATION_KIND);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Echoes every body in reverse.
-struct Mirror;
+struct ReverseEchoServer;
 
-struct MirrorSession(ResponseQueue);
+struct ReverseEchoSession(ResponseQueue);
 
-impl SessionFactory for Mirror {
+impl SessionFactory for ReverseEchoServer {
     fn open(&self, _hello: &Hello, outbox: ResponseQueue) -> Box<dyn Session> {
-        Box::new(MirrorSession(outbox))
+        Box::new(ReverseEchoSession(outbox))
     }
 }
 
-impl Session for MirrorSession {
+impl Session for ReverseEchoSession {
     fn receive<'a>(&'a mut self, frame: Frame) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
         Box::pin(async move {
             let body: Vec<u8> = frame.body.clone().into_bytes().iter().rev().copied().collect();
@@ -45,10 +45,10 @@ impl Session for MirrorSession {
 async fn start_echo_server(security: SecurityMode) -> ListenerHandle {
     let listener =
         PeerListener::bind("127.0.0.1:0".parse().unwrap(), CLUSTER, NodeId(1), security).await.unwrap();
-    listener.serve(Arc::new(Mirror)).unwrap()
+    listener.serve(Arc::new(ReverseEchoServer)).unwrap()
 }
 
-fn identities() -> (CertificateAuthority, SecurityMode, SecurityMode) {
+fn test_ca_and_node_security() -> (CertificateAuthority, SecurityMode, SecurityMode) {
     let ca = CertificateAuthority::create().unwrap();
     let issue = |node| {
         let (certificate, key) = ca.issue(&[node_name(NodeId(node))]).unwrap();
@@ -60,7 +60,7 @@ fn identities() -> (CertificateAuthority, SecurityMode, SecurityMode) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn frames_of_all_sizes_round_trip_in_order_over_tls() {
-    let (_ca, one, two) = identities();
+    let (_ca, one, two) = test_ca_and_node_security();
     let server = start_echo_server(one).await;
     let links = LinkPool::new(CLUSTER, NodeId(2), two);
     let link = links.link_to(NodeId(1), &server.address().to_string(), StreamKind::Append);
@@ -95,7 +95,7 @@ async fn rejection_carries_reason_and_oversized_frame_is_not_sent() {
 
 #[tokio::test]
 async fn wrong_cluster_node_or_name_is_rejected() {
-    let (_ca, one, two) = identities();
+    let (_ca, one, two) = test_ca_and_node_security();
     let server = start_echo_server(one).await;
     let address = server.address().to_string();
     let request = async |cluster, local, to, security| {
@@ -108,7 +108,7 @@ async fn wrong_cluster_node_or_name_is_rejected() {
         "the certificate is for node 2"
     );
     assert!(request(CLUSTER, NodeId(2), NodeId(4), two.clone()).await.is_err());
-    let (_other, _one, untrusted) = identities();
+    let (_other, _one, untrusted) = test_ca_and_node_security();
     assert!(request(CLUSTER, NodeId(2), NodeId(1), untrusted).await.is_err(), "signed by a different CA");
     assert!(request(CLUSTER, NodeId(2), NodeId(1), SecurityMode::Plain).await.is_err());
     assert_eq!(request(CLUSTER, NodeId(2), NodeId(1), two).await.unwrap(), Bytes::from_static(b"cba"));
@@ -151,7 +151,8 @@ async fn calls_fail_while_peer_is_down_and_succeed_after_restart() {
     let listener = PeerListener::bind(address, CLUSTER, NodeId(1), SecurityMode::Plain).await.unwrap();
     let earlier =
         ReleaseVersions { protocol: ReleaseVersions::CURRENT.protocol_min, ..ReleaseVersions::CURRENT };
-    let _server = listener.with_versions(PeerVersions::new(earlier)).serve(Arc::new(Mirror)).unwrap();
+    let _server =
+        listener.with_versions(PeerVersions::new(earlier)).serve(Arc::new(ReverseEchoServer)).unwrap();
     let retry = async {
         while link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_err() {
             tokio::task::yield_now().await;

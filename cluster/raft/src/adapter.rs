@@ -4,7 +4,7 @@ use crate::codec::{BytesReader, BytesWriter};
 use crate::executor::Executor;
 use crate::replay::ReplayBacklog;
 use crate::state_machine::{
-    MachineHandle, MachineJob, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent,
+    SnapshotMetadata, StateMachine, StateMachineHandle, StateMachineJob, StateSnapshot, StateSnapshotContent,
 };
 use crate::types::{
     LogId, LogPosition, MachineResponse, Members, Membership, Peer, RaftTypes, StoredMembership,
@@ -28,7 +28,7 @@ const ENTRY_OVERHEAD_BYTES: u64 = 4 << 10;
 
 /// The state machine adapter. See the module documentation.
 pub(crate) struct StateMachineAdapter {
-    worker: MachineHandle,
+    worker: StateMachineHandle,
     last: Option<LogId>,
     membership: StoredMembership,
     replay: Arc<ReplayBacklog>,
@@ -41,20 +41,20 @@ impl StateMachineAdapter {
         name: &str,
         machine: Box<dyn StateMachine>,
         replay: Arc<ReplayBacklog>,
-    ) -> io::Result<(Self, MachineHandle)> {
+    ) -> io::Result<(Self, StateMachineHandle)> {
         let mark = machine.meta();
-        let (last, membership) = decode_mark(&mark)?;
-        let worker = MachineHandle::start(executor, name, machine, replay.clone())?;
+        let (last, membership) = decode_snapshot_metadata(&mark)?;
+        let worker = StateMachineHandle::start(executor, name, machine, replay.clone())?;
         Ok((Self { worker: worker.clone(), last, membership, replay }, worker))
     }
 
-    fn snapshot_mark(&self) -> SnapshotMark {
+    fn snapshot_metadata(&self) -> SnapshotMetadata {
         let membership = BytesWriter::default().stored_membership(&self.membership).finish().into();
-        SnapshotMark { position: self.last.map(LogPosition::from_log_id), membership }
+        SnapshotMetadata { position: self.last.map(LogPosition::from_log_id), membership }
     }
 }
 
-fn decode_mark(mark: &SnapshotMark) -> io::Result<(Option<LogId>, StoredMembership)> {
+fn decode_snapshot_metadata(mark: &SnapshotMetadata) -> io::Result<(Option<LogId>, StoredMembership)> {
     let membership = if mark.membership.is_empty() {
         StoredMembership::default()
     } else {
@@ -64,16 +64,16 @@ fn decode_mark(mark: &SnapshotMark) -> io::Result<(Option<LogId>, StoredMembersh
 }
 
 fn to_raft_snapshot(state_snapshot: StateSnapshot) -> io::Result<RaftSnapshot> {
-    let (last_log_id, last_membership) = decode_mark(&state_snapshot.meta)?;
+    let (last_log_id, last_membership) = decode_snapshot_metadata(&state_snapshot.meta)?;
     Ok(RaftSnapshot { meta: SnapshotMeta { last_log_id, last_membership }, snapshot: state_snapshot.content })
 }
 
-pub(crate) fn to_snapshot_mark(meta: &SnapshotMeta) -> SnapshotMark {
+pub(crate) fn to_snapshot_metadata(meta: &SnapshotMeta) -> SnapshotMetadata {
     let membership: Bytes = BytesWriter::default().stored_membership(&meta.last_membership).finish().into();
-    SnapshotMark { position: meta.last_log_id.map(LogPosition::from_log_id), membership }
+    SnapshotMetadata { position: meta.last_log_id.map(LogPosition::from_log_id), membership }
 }
 
-impl SnapshotMark {
+impl SnapshotMetadata {
     /// Returns the initial log position of a group that has these voters and starts from a snapshot. Replicas
     /// that lack the snapshot receive it.
     pub fn initial(voters: &Members) -> Self {
@@ -112,7 +112,7 @@ impl RaftStateMachine<RaftTypes> for StateMachineAdapter {
                 EntryPayload::Normal(entry_batch) => {
                     self.replay.add_bytes(ENTRY_OVERHEAD_BYTES + entry_batch.body.len() as u64);
                     let position = LogPosition::from_log_id(entry.log_id);
-                    self.worker.send(MachineJob::Apply { position, entry_batch, responder }).await?;
+                    self.worker.send(StateMachineJob::Apply { position, entry_batch, responder }).await?;
                 }
                 EntryPayload::Blank => {
                     if let Some(responder) = responder {
@@ -127,13 +127,13 @@ impl RaftStateMachine<RaftTypes> for StateMachineAdapter {
                 }
             }
         }
-        self.worker.call(MachineJob::Barrier).await
+        self.worker.call(StateMachineJob::Barrier).await
     }
 
     async fn get_snapshot_builder(&mut self) -> PendingSnapshotBuilder {
         // Queue the job here so that it precedes every entry applied later.
         let (sender, state_snapshot) = oneshot::channel();
-        let queued = self.worker.send(MachineJob::Checkpoint(self.snapshot_mark(), sender)).await;
+        let queued = self.worker.send(StateMachineJob::Checkpoint(self.snapshot_metadata(), sender)).await;
         self.replay.reset();
         PendingSnapshotBuilder { state_snapshot: Some(queued.map(|()| state_snapshot)) }
     }
@@ -143,8 +143,8 @@ impl RaftStateMachine<RaftTypes> for StateMachineAdapter {
         meta: &SnapshotMeta,
         snapshot: Arc<dyn StateSnapshotContent>,
     ) -> Result<(), io::Error> {
-        let state_snapshot = StateSnapshot { meta: to_snapshot_mark(meta), content: snapshot };
-        self.worker.call(|done| MachineJob::Install(state_snapshot, done)).await?;
+        let state_snapshot = StateSnapshot { meta: to_snapshot_metadata(meta), content: snapshot };
+        self.worker.call(|done| StateMachineJob::Install(state_snapshot, done)).await?;
         self.last = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         self.replay.reset();
@@ -155,7 +155,7 @@ impl RaftStateMachine<RaftTypes> for StateMachineAdapter {
         // State that predates any log is not a snapshot of this log.
         let state_snapshot = self
             .worker
-            .call(MachineJob::StateSnapshot)
+            .call(StateMachineJob::StateSnapshot)
             .await?
             .filter(|state_snapshot| state_snapshot.meta.position.is_some());
         state_snapshot.map(to_raft_snapshot).transpose()

@@ -28,13 +28,13 @@ use tokio::time::Instant;
 
 /// A group is idle after this long without writes. If it cannot enter idle mode, its heartbeat rate is
 /// halved, provided that two heartbeats still fit into the leader's lease.
-const IDLE_AFTER: Duration = Duration::from_secs(1);
+const GROUP_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which an idle group still sends a heartbeat through the library, so that a stalled Raft
 /// instance is detected.
-const LIBRARY_HEARTBEAT: Duration = Duration::from_secs(1);
+const IDLE_RAFT_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A replica's timer and its dependencies.
-pub(crate) struct HeartbeatClock {
+pub(crate) struct HeartbeatTimer {
     pub(crate) group: GroupId,
     pub(crate) raft: Raft<RaftTypes, StateMachineAdapter>,
     pub(crate) leader_contact: LeaderContact,
@@ -45,7 +45,7 @@ pub(crate) struct HeartbeatClock {
     pub(crate) disk_stalled: watch::Receiver<bool>,
 }
 
-impl HeartbeatClock {
+impl HeartbeatTimer {
     /// Runs the group's timer on this node until the group stops.
     pub(crate) async fn run_until_stopped(mut self) {
         self.run().await;
@@ -76,7 +76,7 @@ impl HeartbeatClock {
             if last_index != last_seen_index {
                 (last_seen_index, written_at) = (last_index, Instant::now());
             }
-            let is_idle = written_at.elapsed() >= IDLE_AFTER;
+            let is_idle = written_at.elapsed() >= GROUP_IDLE_TIMEOUT;
             let schedule = HeartbeatSchedule {
                 origin: self.leader_contact.origin,
                 interval: if is_idle { idle_interval } else { active_interval },
@@ -84,7 +84,8 @@ impl HeartbeatClock {
             let is_disk_stalled = *self.disk_stalled.borrow_and_update();
             let since_contact = self.leader_contact.time_since_contact();
             if since_contact.is_some_and(|since_contact| since_contact < lease) {
-                election_timeout = self.leader_contact.tick_delay(election_timeouts[0], election_timeouts[1]);
+                election_timeout =
+                    self.leader_contact.election_tick_delay(election_timeouts[0], election_timeouts[1]);
             }
             let since_contact = since_contact.filter(|since_contact| *since_contact < election_timeout);
             // Pause ticks while the group is blocked on the disk. Otherwise they would fill the queue until
@@ -92,8 +93,8 @@ impl HeartbeatClock {
             let may_campaign = is_voter && !is_leader && since_contact.is_none();
             self.raft.runtime_config().tick(may_campaign && !is_disk_stalled);
             if is_leader && !is_disk_stalled {
-                if is_idle && let Some((idle, followers)) = self.idle_group() {
-                    if !self.stay_idle(idle, followers, schedule).await {
+                if is_idle && let Some((idle, followers)) = self.idle_state_and_voter_links() {
+                    if !self.run_idle_until_woken(idle, followers, schedule).await {
                         return;
                     }
                     (written_at, awake_since) = (Instant::now(), None);
@@ -112,10 +113,10 @@ impl HeartbeatClock {
                     let remaining = lease.saturating_sub(since_contact);
                     remaining
                         + HeartbeatSchedule { interval: active_interval, ..schedule }
-                            .until_next(now + remaining)
+                            .time_until_next_heartbeat(now + remaining)
                 }
                 Some(since_contact) if !is_leader => election_timeout.saturating_sub(since_contact),
-                _ => schedule.until_next(now),
+                _ => schedule.time_until_next_heartbeat(now),
             };
             tokio::select! {
                 changed = server.changed() => if changed.is_err() { return },
@@ -131,22 +132,23 @@ impl HeartbeatClock {
         let (lease, active_interval) =
             (self.leader_contact.lease, Duration::from_millis(self.timing.heartbeat_ms));
         let metrics = self.raft.metrics();
-        let (is_ready, since_ack) = {
+        let (can_respond_without_waiting, since_ack) = {
             let metrics = metrics.borrow_watched();
-            (is_ready(&metrics, lease), time_since_quorum_ack(&metrics))
+            (can_respond_without_waiting(&metrics, lease), time_since_quorum_ack(&metrics))
         };
-        if is_ready || awake_since.elapsed() >= lease {
+        if can_respond_without_waiting || awake_since.elapsed() >= lease {
             self.activity.finish_waking();
         }
         let since_ack = since_ack.unwrap_or(Duration::MAX).min(awake_since.elapsed());
-        let is_quiet = lease::is_quiet(since_ack, lease, 2 * lease + active_interval);
-        self.activity.set_quiet(is_quiet);
-        is_quiet || self.raft.trigger().heartbeat().await.is_ok()
+        let should_pause_heartbeats =
+            lease::should_pause_heartbeats(since_ack, lease, 2 * lease + active_interval);
+        self.activity.set_heartbeats_paused(should_pause_heartbeats);
+        should_pause_heartbeats || self.raft.trigger().heartbeat().await.is_ok()
     }
 
     /// Returns the idle state for the other voters to confirm, and their links, if they all have the complete
     /// log and support idle mode.
-    fn idle_group(&self) -> Option<(IdleGroup, Vec<(FollowerEndpoint, Link)>)> {
+    fn idle_state_and_voter_links(&self) -> Option<(IdleGroup, Vec<(FollowerEndpoint, Link)>)> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let local_id = metrics.id;
@@ -177,13 +179,13 @@ impl HeartbeatClock {
         };
         followers
             .iter()
-            .all(|(_, link)| link.protocol_version() >= idle::MIN_PROTOCOL_VERSION)
+            .all(|(_, link)| link.protocol_version() >= idle::IDLE_HEARTBEAT_PROTOCOL_MIN)
             .then_some((idle, followers))
     }
 
     /// Delegates heartbeats to the node until the group becomes active. Returns whether the Raft instance is
     /// still running.
-    async fn stay_idle(
+    async fn run_idle_until_woken(
         &mut self,
         idle: IdleGroup,
         followers: Vec<(FollowerEndpoint, Link)>,
@@ -204,7 +206,7 @@ impl HeartbeatClock {
                 changed = server.changed() => break changed.is_ok(),
                 changed = self.disk_stalled.changed() => break changed.is_ok(),
                 () = self.activity.wait_until_woken() => break true,
-                () = tokio::time::sleep(LIBRARY_HEARTBEAT) => {}
+                () = tokio::time::sleep(IDLE_RAFT_HEARTBEAT_INTERVAL) => {}
             }
             let since_ack = time_since_quorum_ack(&metrics.borrow_watched());
             if since_ack.is_none_or(|elapsed| elapsed > sent_at.elapsed()) {
@@ -229,7 +231,7 @@ fn time_since_quorum_ack(metrics: &RaftMetrics<RaftTypes>) -> Option<Duration> {
 
 /// Returns whether the library would accept or reject a request immediately. A leader first waits for an
 /// acknowledgement from a quorum.
-pub(crate) fn is_ready(metrics: &RaftMetrics<RaftTypes>, lease: Duration) -> bool {
+pub(crate) fn can_respond_without_waiting(metrics: &RaftMetrics<RaftTypes>, lease: Duration) -> bool {
     let is_acked = time_since_quorum_ack(metrics).is_some_and(|elapsed| elapsed < lease / 2);
     is_acked || metrics.state != ServerState::Leader || metrics.running_state.is_err()
 }

@@ -27,7 +27,7 @@ pub(crate) mod kind {
 }
 
 /// Maximum number of voters and learners in one group.
-const MEMBERS_MAX: u32 = 64;
+const REPLICAS_PER_GROUP_MAX: u32 = 64;
 const ADDRESS_BYTES_MAX: u32 = 256;
 /// Maximum number of entries in one request.
 const ENTRIES_MAX: u32 = 4_096;
@@ -154,15 +154,15 @@ impl BytesReader {
     }
     pub(crate) fn membership(&mut self) -> io::Result<Membership> {
         let mut configs = Vec::new();
-        for _config in 0..self.count(MEMBERS_MAX)? {
+        for _config in 0..self.count(REPLICAS_PER_GROUP_MAX)? {
             let mut config = BTreeSet::new();
-            for _node in 0..self.count(MEMBERS_MAX)? {
+            for _node in 0..self.count(REPLICAS_PER_GROUP_MAX)? {
                 config.insert(self.u64()?);
             }
             configs.push(config);
         }
         let mut nodes = BTreeMap::new();
-        for _node in 0..self.count(MEMBERS_MAX)? {
+        for _node in 0..self.count(REPLICAS_PER_GROUP_MAX)? {
             let node = self.u64()?;
             let length = self.count(ADDRESS_BYTES_MAX)?;
             let address = String::from_utf8(self.take_bytes(length)?.to_vec())
@@ -194,7 +194,7 @@ pub(crate) fn encode_snapshot_parts(parts: &[SnapshotPart]) -> FrameBody {
     FrameBody::from(writer.finish())
 }
 
-pub(crate) fn read_parts(message: Bytes) -> io::Result<Vec<SnapshotPart>> {
+pub(crate) fn decode_snapshot_parts(message: Bytes) -> io::Result<Vec<SnapshotPart>> {
     let mut reader = BytesReader(message);
     let count = reader.u32()?;
     let mut parts = Vec::new();
@@ -213,7 +213,7 @@ pub(crate) fn encode_bitmap(flags: &[bool]) -> FrameBody {
     FrameBody::from(flags.chunks(8).map(byte).collect::<Vec<u8>>())
 }
 
-pub(crate) fn read_bits(message: &[u8], count: usize) -> io::Result<Vec<bool>> {
+pub(crate) fn decode_bitmap(message: &[u8], count: usize) -> io::Result<Vec<bool>> {
     if message.len() != count.div_ceil(8) {
         return Err(malformed_message_error("expected one bit for each snapshot part"));
     }
@@ -221,7 +221,7 @@ pub(crate) fn read_bits(message: &[u8], count: usize) -> io::Result<Vec<bool>> {
 }
 
 /// Returns an entry's kind, timestamp and body as stored in the log.
-pub(crate) fn entry_body(entry: &RaftEntry) -> (u16, u64, Bytes) {
+pub(crate) fn to_stored_entry(entry: &RaftEntry) -> (u16, u64, Bytes) {
     match &entry.payload {
         EntryPayload::Blank => (kind::BLANK, 0, Bytes::new()),
         EntryPayload::Normal(entry_batch) => {
@@ -233,8 +233,8 @@ pub(crate) fn entry_body(entry: &RaftEntry) -> (u16, u64, Bytes) {
     }
 }
 
-/// The inverse of [`entry_body`].
-pub(crate) fn entry_from(
+/// The inverse of [`to_stored_entry`].
+pub(crate) fn from_stored_entry(
     log_id: LogId,
     kind_number: u16,
     timestamp: u64,
@@ -249,7 +249,7 @@ pub(crate) fn entry_from(
     Ok(RaftEntry { log_id, payload })
 }
 
-pub(crate) fn append_request(request: &AppendEntriesRequest<RaftTypes>) -> FrameBody {
+pub(crate) fn encode_append_request(request: &AppendEntriesRequest<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter(Vec::with_capacity(128 + 32 * request.entries.len()));
     writer
         .vote(&request.vote)
@@ -258,7 +258,7 @@ pub(crate) fn append_request(request: &AppendEntriesRequest<RaftTypes>) -> Frame
     writer.count(request.entries.len());
     let mut bodies = Vec::with_capacity(request.entries.len());
     for entry in &request.entries {
-        let (kind_number, timestamp, body) = entry_body(entry);
+        let (kind_number, timestamp, body) = to_stored_entry(entry);
         writer.log_id(&entry.log_id).u16(kind_number).u64(timestamp).count(body.len());
         bodies.push(body);
     }
@@ -269,7 +269,7 @@ pub(crate) fn append_request(request: &AppendEntriesRequest<RaftTypes>) -> Frame
     message
 }
 
-pub(crate) fn read_append_request(message: Bytes) -> io::Result<AppendEntriesRequest<RaftTypes>> {
+pub(crate) fn decode_append_request(message: Bytes) -> io::Result<AppendEntriesRequest<RaftTypes>> {
     let mut reader = BytesReader(message);
     let (vote, prev_log_id, leader_commit) =
         (reader.vote()?, reader.optional_log_id()?, reader.optional_log_id()?);
@@ -285,13 +285,13 @@ pub(crate) fn read_append_request(message: Bytes) -> io::Result<AppendEntriesReq
             return Err(malformed_message_error("gap between entry indexes"));
         }
         next = log_id.index.checked_add(1);
-        entries.push(entry_from(log_id, kind_number, timestamp, reader.take_bytes(length)?)?);
+        entries.push(from_stored_entry(log_id, kind_number, timestamp, reader.take_bytes(length)?)?);
     }
     reader.expect_end()?;
     Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
 
-pub(crate) fn append_result(result: &StreamAppendResult<RaftTypes>) -> FrameBody {
+pub(crate) fn encode_append_result(result: &StreamAppendResult<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter::default();
     match result {
         Ok(matching) => writer.u8(0).optional_log_id(matching.as_ref()),
@@ -301,7 +301,7 @@ pub(crate) fn append_result(result: &StreamAppendResult<RaftTypes>) -> FrameBody
     FrameBody::from(writer.finish())
 }
 
-pub(crate) fn read_append_result(message: Bytes) -> io::Result<StreamAppendResult<RaftTypes>> {
+pub(crate) fn decode_append_result(message: Bytes) -> io::Result<StreamAppendResult<RaftTypes>> {
     let mut reader = BytesReader(message);
     let result = match reader.u8()? {
         0 => Ok(reader.optional_log_id()?),
@@ -313,7 +313,7 @@ pub(crate) fn read_append_result(message: Bytes) -> io::Result<StreamAppendResul
     Ok(result)
 }
 
-pub(crate) fn idle_groups(groups: &[IdleGroup]) -> FrameBody {
+pub(crate) fn encode_idle_groups(groups: &[IdleGroup]) -> FrameBody {
     let mut writer = BytesWriter::default();
     writer.count(groups.len());
     for IdleGroup { group, term, end } in groups {
@@ -322,7 +322,7 @@ pub(crate) fn idle_groups(groups: &[IdleGroup]) -> FrameBody {
     FrameBody::from(writer.finish())
 }
 
-pub(crate) fn read_idle_groups(message: Bytes) -> io::Result<Vec<IdleGroup>> {
+pub(crate) fn decode_idle_groups(message: Bytes) -> io::Result<Vec<IdleGroup>> {
     let mut reader = BytesReader(message);
     let mut groups = Vec::new();
     for _group in 0..reader.count(IDLE_GROUPS_MAX)? {
@@ -337,7 +337,7 @@ pub(crate) fn read_idle_groups(message: Bytes) -> io::Result<Vec<IdleGroup>> {
     Ok(groups)
 }
 
-pub(crate) fn group_ids(groups: &[GroupId]) -> FrameBody {
+pub(crate) fn encode_group_ids(groups: &[GroupId]) -> FrameBody {
     let mut writer = BytesWriter::default();
     writer.count(groups.len());
     for group in groups {
@@ -346,7 +346,7 @@ pub(crate) fn group_ids(groups: &[GroupId]) -> FrameBody {
     FrameBody::from(writer.finish())
 }
 
-pub(crate) fn read_group_ids(message: Bytes) -> io::Result<Vec<GroupId>> {
+pub(crate) fn decode_group_ids(message: Bytes) -> io::Result<Vec<GroupId>> {
     let mut reader = BytesReader(message);
     let count = reader.count(IDLE_GROUPS_MAX)?;
     let groups = (0..count).map(|_| reader.u32().map(GroupId)).collect::<io::Result<Vec<_>>>()?;
@@ -354,7 +354,7 @@ pub(crate) fn read_group_ids(message: Bytes) -> io::Result<Vec<GroupId>> {
     Ok(groups)
 }
 
-pub(crate) fn vote_request(request: &VoteRequest<RaftTypes>) -> FrameBody {
+pub(crate) fn encode_vote_request(request: &VoteRequest<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter::default();
     writer
         .vote(&request.vote)
@@ -363,7 +363,7 @@ pub(crate) fn vote_request(request: &VoteRequest<RaftTypes>) -> FrameBody {
     FrameBody::from(writer.finish())
 }
 
-pub(crate) fn read_vote_request(message: Bytes) -> io::Result<VoteRequest<RaftTypes>> {
+pub(crate) fn decode_vote_request(message: Bytes) -> io::Result<VoteRequest<RaftTypes>> {
     let mut reader = BytesReader(message);
     let mut request = VoteRequest::new(reader.vote()?, reader.optional_log_id()?);
     request.leadership_transfer = reader.u8()? != 0;
@@ -371,7 +371,7 @@ pub(crate) fn read_vote_request(message: Bytes) -> io::Result<VoteRequest<RaftTy
     Ok(request)
 }
 
-pub(crate) fn vote_response(response: &VoteResponse<RaftTypes>) -> FrameBody {
+pub(crate) fn encode_vote_response(response: &VoteResponse<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter::default();
     writer
         .vote(&response.vote)
@@ -380,7 +380,7 @@ pub(crate) fn vote_response(response: &VoteResponse<RaftTypes>) -> FrameBody {
     FrameBody::from(writer.finish())
 }
 
-pub(crate) fn read_vote_response(message: Bytes) -> io::Result<VoteResponse<RaftTypes>> {
+pub(crate) fn decode_vote_response(message: Bytes) -> io::Result<VoteResponse<RaftTypes>> {
     let mut reader = BytesReader(message);
     let (vote, granted) = (reader.vote()?, reader.u8()? != 0);
     let response = VoteResponse::new(vote, reader.optional_log_id()?, granted);
@@ -388,13 +388,13 @@ pub(crate) fn read_vote_response(message: Bytes) -> io::Result<VoteResponse<Raft
     Ok(response)
 }
 
-pub(crate) fn transfer_request(request: &TransferLeaderRequest<RaftTypes>) -> FrameBody {
+pub(crate) fn encode_transfer_leader_request(request: &TransferLeaderRequest<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter::default();
     writer.vote(request.from_leader()).u64(*request.to_node_id()).optional_log_id(request.last_log_id());
     FrameBody::from(writer.finish())
 }
 
-pub(crate) fn read_transfer_request(message: Bytes) -> io::Result<TransferLeaderRequest<RaftTypes>> {
+pub(crate) fn decode_transfer_leader_request(message: Bytes) -> io::Result<TransferLeaderRequest<RaftTypes>> {
     let mut reader = BytesReader(message);
     let request = TransferLeaderRequest::new(reader.vote()?, reader.u64()?, reader.optional_log_id()?);
     reader.expect_end()?;
@@ -406,24 +406,24 @@ pub(crate) fn read_transfer_request(message: Bytes) -> io::Result<TransferLeader
 #[cfg(any(test, feature = "fuzz"))]
 pub fn decode_as_every_message(bytes: &[u8]) {
     let bytes = Bytes::copy_from_slice(bytes);
-    drop(read_append_request(bytes.clone()));
-    drop(read_append_result(bytes.clone()));
-    drop(read_idle_groups(bytes.clone()));
-    drop(read_group_ids(bytes.clone()));
-    drop(read_vote_request(bytes.clone()));
-    drop(read_vote_response(bytes.clone()));
-    drop(read_transfer_request(bytes.clone()));
-    drop(read_parts(bytes.clone()));
+    drop(decode_append_request(bytes.clone()));
+    drop(decode_append_result(bytes.clone()));
+    drop(decode_idle_groups(bytes.clone()));
+    drop(decode_group_ids(bytes.clone()));
+    drop(decode_vote_request(bytes.clone()));
+    drop(decode_vote_response(bytes.clone()));
+    drop(decode_transfer_leader_request(bytes.clone()));
+    drop(decode_snapshot_parts(bytes.clone()));
     drop(BytesReader(bytes.clone()).stored_membership());
     for kind_number in 0..5 {
         let position = LogPosition { term: 1, index: 1 };
-        drop(entry_from(position.log_id(), kind_number, 0, bytes.clone()));
+        drop(from_stored_entry(position.log_id(), kind_number, 0, bytes.clone()));
     }
 }
 
 impl CommittedEntry {
     pub(crate) fn from_raft_entry(entry: &RaftEntry) -> Self {
-        let (kind, timestamp, body) = entry_body(entry);
+        let (kind, timestamp, body) = to_stored_entry(entry);
         Self { position: LogPosition::from_log_id(entry.log_id), kind, timestamp, body }
     }
 
@@ -456,7 +456,7 @@ mod tests {
     fn entry_after_maximum_index_is_rejected() {
         let mut request = sample_append_request(&[vec![1]]);
         request.prev_log_id = Some(LogPosition { term: 2, index: u64::MAX }.log_id());
-        let error = read_append_request(append_request(&request).into_bytes()).unwrap_err();
+        let error = decode_append_request(encode_append_request(&request).into_bytes()).unwrap_err();
         assert!(error.to_string().contains("gap between entry indexes"), "{error}");
     }
 
@@ -464,12 +464,12 @@ mod tests {
     fn parts_and_bitmaps_round_trip() {
         let parts: Vec<SnapshotPart> =
             (0..11_u8).map(|part| SnapshotPart::from_content(&vec![part; usize::from(part)])).collect();
-        assert_eq!(read_parts(super::encode_snapshot_parts(&parts).into_bytes()).unwrap(), parts);
+        assert_eq!(decode_snapshot_parts(super::encode_snapshot_parts(&parts).into_bytes()).unwrap(), parts);
         for count in 0..20 {
             let flags: Vec<bool> = (0..count).map(|index| index % 3 == 0).collect();
             let bytes = encode_bitmap(&flags).into_bytes();
-            assert_eq!(read_bits(&bytes, count).unwrap(), flags);
-            assert!(read_bits(&bytes, count + 8).is_err());
+            assert_eq!(decode_bitmap(&bytes, count).unwrap(), flags);
+            assert!(decode_bitmap(&bytes, count + 8).is_err());
         }
     }
 
@@ -481,11 +481,11 @@ mod tests {
         };
         for count in 0..4 {
             let groups: Vec<IdleGroup> = (0..count).map(group).collect();
-            let bytes = super::idle_groups(&groups).into_bytes();
-            assert_eq!(read_idle_groups(bytes.clone()).unwrap(), groups);
-            assert!(read_idle_groups(bytes.slice(1..)).is_err());
+            let bytes = super::encode_idle_groups(&groups).into_bytes();
+            assert_eq!(decode_idle_groups(bytes.clone()).unwrap(), groups);
+            assert!(decode_idle_groups(bytes.slice(1..)).is_err());
             let ids: Vec<GroupId> = groups.iter().map(|idle| idle.group).collect();
-            assert_eq!(read_group_ids(super::group_ids(&ids).into_bytes()).unwrap(), ids);
+            assert_eq!(decode_group_ids(super::encode_group_ids(&ids).into_bytes()).unwrap(), ids);
         }
     }
 
@@ -503,15 +503,15 @@ mod tests {
             cut in any::<prop::sample::Index>(),
         ) {
             let request = sample_append_request(&bodies);
-            let bytes = append_request(&request).into_bytes();
-            let decoded = read_append_request(bytes.clone()).unwrap();
+            let bytes = encode_append_request(&request).into_bytes();
+            let decoded = decode_append_request(bytes.clone()).unwrap();
             prop_assert_eq!(&decoded.entries, &request.entries);
             prop_assert_eq!((decoded.vote, decoded.prev_log_id), (request.vote, request.prev_log_id));
             let mut mutated = bytes.to_vec();
             mutated[at.index(bytes.len())] = replacement;
             decode_as_every_message(&mutated);
             let truncated = bytes.slice(..cut.index(bytes.len()));
-            prop_assert!(read_append_request(truncated).is_err(), "a truncated message is rejected");
+            prop_assert!(decode_append_request(truncated).is_err(), "a truncated message is rejected");
         }
     }
 }

@@ -4,7 +4,7 @@
 //! new commit index. These notices and their responses are half of a lightly loaded group's messages. They are
 //! omitted for *deferrable* entries, whose commit the follower learns with the next heartbeat or other entry instead.
 //! It then applies them together, which is cheaper than waking its state machine for each. Any other notice waits
-//! for [`NOTICE_DELAY`], and is omitted if the next entry carries its commit index in the meantime.
+//! for [`COMMIT_NOTIFICATION_DELAY`], and is omitted if the next entry carries its commit index in the meantime.
 //!
 //! **Invariants.** Omitting a notice delays only when a follower applies an entry, by at most one heartbeat
 //! interval. The commit of every other entry is announced within that delay. A stream that has carried no entry loses no
@@ -14,14 +14,14 @@ use crate::types::EntryBatch;
 use std::time::Duration;
 
 /// How long a notice waits for the next entry. Clients get their responses from the leader and do not wait for it.
-pub(crate) const NOTICE_DELAY: Duration = Duration::from_millis(2);
+pub(crate) const COMMIT_NOTIFICATION_DELAY: Duration = Duration::from_millis(2);
 
 /// Returns whether followers may learn of an entry's commit with the next heartbeat.
-pub type IsDeferrable = fn(&EntryBatch) -> bool;
+pub type DeferCommitNotificationFn = fn(&EntryBatch) -> bool;
 
 /// The state of one append stream. See the module documentation.
 #[derive(Default)]
-pub(crate) struct CommitNotices {
+pub(crate) struct CommitNotificationState {
     /// The last entry whose commit must be announced promptly.
     last_urgent: Option<u64>,
     /// The last entry that this stream has carried.
@@ -30,7 +30,7 @@ pub(crate) struct CommitNotices {
     announced: Option<u64>,
 }
 
-impl CommitNotices {
+impl CommitNotificationState {
     /// Records an entry of the request that is about to be sent.
     pub(crate) fn record_entry(&mut self, index: u64, is_deferrable: bool) {
         if !is_deferrable {
@@ -47,7 +47,7 @@ impl CommitNotices {
     }
 
     /// Returns whether the request must carry this commit index, and if so records it.
-    pub(crate) fn announce_if_due(&mut self, committed: Option<u64>) -> bool {
+    pub(crate) fn announce_commit_if_due(&mut self, committed: Option<u64>) -> bool {
         let is_deferred = self.last_sent > self.last_urgent && self.announced >= self.last_urgent;
         if !is_deferred {
             self.announced = self.announced.max(committed);
@@ -60,32 +60,37 @@ impl CommitNotices {
 mod tests {
     use super::*;
 
-    fn append(notices: &mut CommitNotices, index: u64, is_deferrable: bool, committed: u64) -> bool {
+    fn append(
+        notices: &mut CommitNotificationState,
+        index: u64,
+        is_deferrable: bool,
+        committed: u64,
+    ) -> bool {
         notices.record_entry(index, is_deferrable);
-        notices.announce_if_due(Some(committed))
+        notices.announce_commit_if_due(Some(committed))
     }
 
     #[test]
-    fn only_commits_of_deferrable_entries_are_omitted() {
-        let mut notices = CommitNotices::default();
-        assert!(notices.announce_if_due(Some(4)), "a probe");
+    fn commit_notification_is_delayed_only_for_deferrable_entries() {
+        let mut notices = CommitNotificationState::default();
+        assert!(notices.announce_commit_if_due(Some(4)), "a probe");
         assert!(!append(&mut notices, 5, true, 4));
-        assert!(!notices.announce_if_due(Some(5)));
+        assert!(!notices.announce_commit_if_due(Some(5)));
         assert!(append(&mut notices, 6, false, 5));
-        assert!(notices.announce_if_due(Some(6)));
+        assert!(notices.announce_commit_if_due(Some(6)));
         // A deferrable entry overtakes the commit of an urgent one.
         assert!(append(&mut notices, 7, false, 6));
         assert!(append(&mut notices, 8, true, 6));
-        assert!(notices.announce_if_due(Some(7)));
-        assert!(!notices.announce_if_due(Some(8)));
+        assert!(notices.announce_commit_if_due(Some(7)));
+        assert!(!notices.announce_commit_if_due(Some(8)));
         assert!(!append(&mut notices, 9, true, 8));
     }
 
     #[test]
-    fn entries_of_an_earlier_stream_count_as_urgent() {
-        let mut notices = CommitNotices::default();
+    fn commits_of_entries_from_an_earlier_stream_are_announced_promptly() {
+        let mut notices = CommitNotificationState::default();
         assert!(append(&mut notices, 9, true, 7));
-        assert!(notices.announce_if_due(Some(8)));
-        assert!(!notices.announce_if_due(Some(9)));
+        assert!(notices.announce_commit_if_due(Some(8)));
+        assert!(!notices.announce_commit_if_due(Some(9)));
     }
 }

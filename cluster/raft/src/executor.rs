@@ -211,8 +211,8 @@ pub(crate) struct JobReceiver<T> {
 
 impl<T> JobReceiver<T> {
     /// Returns the next job, or `None` on timeout.
-    pub(crate) async fn next_within(&self, timeout: Duration) -> Result<Option<T>, QueueClosed> {
-        let Some(notify) = &self.notify else { return self.block_for_next(timeout) };
+    pub(crate) async fn next_job_with_timeout(&self, timeout: Duration) -> Result<Option<T>, QueueClosed> {
+        let Some(notify) = &self.notify else { return self.block_for_next_job(timeout) };
         loop {
             match self.jobs.try_recv() {
                 Ok(job) => return Ok(Some(job)),
@@ -228,7 +228,7 @@ impl<T> JobReceiver<T> {
 
     /// Parks the thread until there is a job. `recv_timeout` would first yield the CPU several times, which on a busy
     /// node costs a context switch each.
-    fn block_for_next(&self, timeout: Duration) -> Result<Option<T>, QueueClosed> {
+    fn block_for_next_job(&self, timeout: Duration) -> Result<Option<T>, QueueClosed> {
         if let Some(job) = self.try_next() {
             return Ok(Some(job));
         }
@@ -290,7 +290,7 @@ mod tests {
             let (finished_tx, finished_rx) = tokio::sync::oneshot::channel();
             let (worker_done, worker_executor) = (done.clone(), executor.clone());
             let worker = async move {
-                while let Ok(job) = queue.next_within(Duration::from_secs(1)).await {
+                while let Ok(job) = queue.next_job_with_timeout(Duration::from_secs(1)).await {
                     worker_executor.simulate_delay("test").await;
                     worker_done.lock().unwrap().extend(job);
                 }

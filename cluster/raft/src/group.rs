@@ -120,7 +120,7 @@ impl<M: StateMachine> ReplicationGroup<M> {
     /// Records that entries up to `through` are archived, so the log no longer has to retain them for the
     /// archive.
     pub fn mark_archived(&self, through: u64) {
-        self.replica.log.release_through(through);
+        self.replica.log.release_retention_through(through);
     }
 
     /// Returns whether this node leads the group and the group has no traffic, so its heartbeats are

@@ -23,7 +23,7 @@ use tokio::time::Instant;
 /// The message kind of coalesced heartbeats. The response lists the groups that the follower rejects.
 pub(crate) const COALESCED_HEARTBEAT_KIND: FrameKind = FrameKind(28);
 /// The first protocol version that supports coalesced heartbeats.
-pub(crate) const MIN_PROTOCOL_VERSION: u16 = 5;
+pub(crate) const IDLE_HEARTBEAT_PROTOCOL_MIN: u16 = 5;
 
 /// The component that sends a group's heartbeats.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -44,7 +44,7 @@ pub(crate) struct HeartbeatActivity(Arc<ActivityState>);
 #[derive(Default)]
 struct ActivityState {
     state: watch::Sender<HeartbeatSource>,
-    is_quiet: AtomicBool,
+    should_pause_heartbeats: AtomicBool,
 }
 
 impl HeartbeatActivity {
@@ -78,13 +78,13 @@ impl HeartbeatActivity {
         drop(self.0.state.subscribe().wait_for(|state| *state != HeartbeatSource::Idle).await);
     }
 
-    /// Returns whether this leader has currently paused its heartbeats; see [`crate::lease::is_quiet`].
-    pub(crate) fn is_quiet(&self) -> bool {
-        self.0.is_quiet.load(Ordering::Relaxed)
+    /// Returns whether this leader has currently paused its heartbeats; see [`crate::lease::should_pause_heartbeats`].
+    pub(crate) fn should_pause_heartbeats(&self) -> bool {
+        self.0.should_pause_heartbeats.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn set_quiet(&self, is_quiet: bool) {
-        self.0.is_quiet.store(is_quiet, Ordering::Relaxed);
+    pub(crate) fn set_heartbeats_paused(&self, should_pause_heartbeats: bool) {
+        self.0.should_pause_heartbeats.store(should_pause_heartbeats, Ordering::Relaxed);
     }
 
     fn try_transition(&self, from: HeartbeatSource, to: HeartbeatSource) -> bool {
@@ -107,7 +107,7 @@ pub(crate) struct HeartbeatSchedule {
 
 impl HeartbeatSchedule {
     /// Returns the time until the next heartbeat.
-    pub(crate) fn until_next(&self, from: Instant) -> Duration {
+    pub(crate) fn time_until_next_heartbeat(&self, from: Instant) -> Duration {
         let elapsed_ns =
             from.saturating_duration_since(self.origin).as_nanos() % self.interval.as_nanos().max(1);
         self.interval.saturating_sub(Duration::from_nanos(u64::try_from(elapsed_ns).unwrap_or(0)))
@@ -117,11 +117,11 @@ impl HeartbeatSchedule {
 /// A node id and the address at which a group's replicas reach it.
 pub(crate) type FollowerEndpoint = (NodeId, String);
 
-type LedGroups = BTreeMap<GroupId, (IdleGroup, HeartbeatActivity)>;
+type LocallyLedIdleGroups = BTreeMap<GroupId, (IdleGroup, HeartbeatActivity)>;
 
 /// The idle groups that this node leads, indexed by follower.
 #[derive(Default)]
-pub(crate) struct IdleGroups(Mutex<BTreeMap<FollowerEndpoint, LedGroups>>);
+pub(crate) struct IdleGroups(Mutex<BTreeMap<FollowerEndpoint, LocallyLedIdleGroups>>);
 
 impl IdleGroups {
     /// Includes the group in the coalesced heartbeats to its followers until the returned guard is dropped.
@@ -131,7 +131,7 @@ impl IdleGroups {
         activity: &HeartbeatActivity,
         followers: Vec<(FollowerEndpoint, Link)>,
         schedule: HeartbeatSchedule,
-    ) -> IdleGuard {
+    ) -> IdleGroupRegistration {
         let mut by_follower = self.lock();
         for (follower, link) in &followers {
             let is_new = !by_follower.contains_key(follower);
@@ -142,7 +142,7 @@ impl IdleGroups {
         }
         drop(by_follower);
         let followers = followers.into_iter().map(|(follower, _)| follower).collect();
-        IdleGuard { groups: self.clone(), group: idle.group, followers }
+        IdleGroupRegistration { groups: self.clone(), group: idle.group, followers }
     }
 
     /// Sends heartbeats to a follower for as long as it belongs to any idle group.
@@ -153,13 +153,14 @@ impl IdleGroups {
         schedule: HeartbeatSchedule,
     ) {
         loop {
-            tokio::time::sleep(schedule.until_next(Instant::now())).await;
+            tokio::time::sleep(schedule.time_until_next_heartbeat(Instant::now())).await;
             let Some(groups) = self.groups_of_follower(&follower) else { return };
             let idle: Vec<IdleGroup> = groups.iter().map(|(idle, _)| *idle).collect();
             // Time out well before the next heartbeat is due.
             let timeout = schedule.interval * 3 / 4;
-            let response = link.call(COALESCED_HEARTBEAT_KIND, 0, codec::idle_groups(&idle), timeout).await;
-            let rejected = response.ok().and_then(|response| codec::read_group_ids(response).ok());
+            let response =
+                link.call(COALESCED_HEARTBEAT_KIND, 0, codec::encode_idle_groups(&idle), timeout).await;
+            let rejected = response.ok().and_then(|response| codec::decode_group_ids(response).ok());
             for (idle, activity) in &groups {
                 if rejected.as_ref().is_none_or(|rejected| rejected.contains(&idle.group)) {
                     activity.wake();
@@ -179,19 +180,19 @@ impl IdleGroups {
         Some(groups)
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<FollowerEndpoint, LedGroups>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<FollowerEndpoint, LocallyLedIdleGroups>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// A guard that removes its group from the idle groups when dropped.
-pub(crate) struct IdleGuard {
+pub(crate) struct IdleGroupRegistration {
     groups: Arc<IdleGroups>,
     group: GroupId,
     followers: Vec<FollowerEndpoint>,
 }
 
-impl Drop for IdleGuard {
+impl Drop for IdleGroupRegistration {
     fn drop(&mut self) {
         let mut by_follower = self.groups.lock();
         for follower in &self.followers {

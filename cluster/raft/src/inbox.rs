@@ -36,27 +36,27 @@ const VERIFY_CHUNK_BYTES: u64 = 1 << 20;
 /// On-disk storage for incoming snapshots. Cheap to clone.
 #[derive(Clone)]
 pub struct SnapshotInbox {
-    store: Arc<InboxStore>,
+    store: Arc<ReceivedSnapshotPartStore>,
     executor: Executor,
 }
 
-struct InboxStore {
+struct ReceivedSnapshotPartStore {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
     /// A counter that distinguishes temporary files for the same part.
     temp_counter: AtomicU64,
-    guards: Mutex<HashMap<GroupId, Weak<PartsGuard>>>,
+    guards: Mutex<HashMap<GroupId, Weak<SnapshotPartsCleanupGuard>>>,
 }
 
 /// A guard shared by all users of a group's parts. Dropping the last reference removes the parts if they are
 /// obsolete.
-struct PartsGuard {
-    store: Arc<InboxStore>,
+struct SnapshotPartsCleanupGuard {
+    store: Arc<ReceivedSnapshotPartStore>,
     group: GroupId,
     is_obsolete: AtomicBool,
 }
 
-impl Drop for PartsGuard {
+impl Drop for SnapshotPartsCleanupGuard {
     fn drop(&mut self) {
         let guards = self.store.guards.lock().unwrap_or_else(PoisonError::into_inner);
         let has_successor = guards.get(&self.group).is_some_and(|guard| guard.strong_count() > 0);
@@ -71,7 +71,7 @@ fn part_file_name(group: GroupId, hash: [u8; 16]) -> String {
     format!("{}-{}", group.0, HEXLOWER.encode(&hash))
 }
 
-impl InboxStore {
+impl ReceivedSnapshotPartStore {
     /// Removes the group's files whose names match the predicate.
     fn remove(&self, group: GroupId, predicate: impl Fn(&str) -> bool) -> io::Result<()> {
         let prefix = format!("{}-", group.0);
@@ -119,7 +119,12 @@ impl SnapshotInbox {
         }
         let (temp_counter, guards) = Default::default();
         Ok(Self {
-            store: Arc::new(InboxStore { disk, directory: directory.to_owned(), temp_counter, guards }),
+            store: Arc::new(ReceivedSnapshotPartStore {
+                disk,
+                directory: directory.to_owned(),
+                temp_counter,
+                guards,
+            }),
             executor,
         })
     }
@@ -141,7 +146,7 @@ impl SnapshotInbox {
         }
         let store = self.store.clone();
         self.executor
-            .run_blocking(move || IncomingSnapshot::plan_transfer(store, group, parts, local))
+            .run_blocking(move || IncomingSnapshot::plan_snapshot_transfer(store, group, parts, local))
             .await
             .flatten()
     }
@@ -151,15 +156,15 @@ impl SnapshotInbox {
     pub async fn clear(&self, group: GroupId) -> io::Result<()> {
         let store = self.store.clone();
         let clear = move || {
-            let guard = PartsGuard::acquire(&store, group);
+            let guard = SnapshotPartsCleanupGuard::acquire(&store, group);
             guard.is_obsolete.store(true, Ordering::Relaxed);
         };
         self.executor.run_blocking(clear).await
     }
 }
 
-impl PartsGuard {
-    fn acquire(store: &Arc<InboxStore>, group: GroupId) -> Arc<Self> {
+impl SnapshotPartsCleanupGuard {
+    fn acquire(store: &Arc<ReceivedSnapshotPartStore>, group: GroupId) -> Arc<Self> {
         let mut guards = store.guards.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(guard) = guards.get(&group).and_then(Weak::upgrade) {
             return guard;
@@ -172,17 +177,17 @@ impl PartsGuard {
 
 /// The location from which a part is read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum PartSource {
+enum SnapshotPartSource {
     /// The replica's own snapshot, at this offset.
     Local(u64),
     Inbox,
 }
 
 /// A part and its start offset in the snapshot.
-struct PlacedPart {
+struct SnapshotPartWithOffset {
     start: u64,
     part: SnapshotPart,
-    source: PartSource,
+    source: SnapshotPartSource,
 }
 
 /// The temporary file of a part that is being written.
@@ -196,22 +201,22 @@ struct PartialFile {
 
 /// A snapshot that is being received.
 pub struct IncomingSnapshot {
-    store: Arc<InboxStore>,
-    guard: Arc<PartsGuard>,
-    parts: Vec<PlacedPart>,
+    store: Arc<ReceivedSnapshotPartStore>,
+    guard: Arc<SnapshotPartsCleanupGuard>,
+    parts: Vec<SnapshotPartWithOffset>,
     missing_parts: Vec<bool>,
     local: Option<Arc<dyn StateSnapshotContent>>,
     partial: Option<PartialFile>,
 }
 
 impl IncomingSnapshot {
-    fn plan_transfer(
-        store: Arc<InboxStore>,
+    fn plan_snapshot_transfer(
+        store: Arc<ReceivedSnapshotPartStore>,
         group: GroupId,
         parts: Vec<SnapshotPart>,
         local: Option<Arc<dyn StateSnapshotContent>>,
     ) -> io::Result<Self> {
-        let guard = PartsGuard::acquire(&store, group);
+        let guard = SnapshotPartsCleanupGuard::acquire(&store, group);
         if Arc::strong_count(&guard) == 1 {
             let needed: HashSet<String> = parts.iter().map(|part| part_file_name(group, part.hash)).collect();
             store.remove(group, |name| !needed.contains(name))?;
@@ -227,12 +232,13 @@ impl IncomingSnapshot {
         let (mut placed, mut missing_parts) =
             (Vec::with_capacity(parts.len()), Vec::with_capacity(parts.len()));
         for part in parts {
-            let source =
-                local_offsets.get(&part).map_or(PartSource::Inbox, |offset| PartSource::Local(*offset));
+            let source = local_offsets
+                .get(&part)
+                .map_or(SnapshotPartSource::Inbox, |offset| SnapshotPartSource::Local(*offset));
             // A part that occurs twice in the snapshot is transferred once.
-            let is_needed = source == PartSource::Inbox && part.bytes > 0 && seen.insert(part);
+            let is_needed = source == SnapshotPartSource::Inbox && part.bytes > 0 && seen.insert(part);
             missing_parts.push(is_needed && !store.has_intact_part(group, &part));
-            placed.push(PlacedPart { start, part, source });
+            placed.push(SnapshotPartWithOffset { start, part, source });
             start += part.bytes;
         }
         Ok(Self { store, guard, parts: placed, missing_parts, local, partial: None })
@@ -317,9 +323,9 @@ pub(crate) fn byte_ranges(parts: impl Iterator<Item = (u64, bool)>) -> Vec<Range
 
 /// A snapshot whose parts are all available locally.
 struct AssembledSnapshot {
-    store: Arc<InboxStore>,
-    guard: Arc<PartsGuard>,
-    parts: Vec<PlacedPart>,
+    store: Arc<ReceivedSnapshotPartStore>,
+    guard: Arc<SnapshotPartsCleanupGuard>,
+    parts: Vec<SnapshotPartWithOffset>,
     local: Option<Arc<dyn StateSnapshotContent>>,
     /// The open file of the most recently read part.
     open: Mutex<Option<(usize, Arc<dyn File>)>>,
@@ -358,8 +364,8 @@ impl StateSnapshotContent for AssembledSnapshot {
             let length = remaining.min(buffer.len());
             let (head, tail) = std::mem::take(&mut buffer).split_at_mut(length);
             match (placed.source, &self.local) {
-                (PartSource::Local(offset), Some(local)) => local.read(offset + part_offset, head)?,
-                (PartSource::Local(_) | PartSource::Inbox, _) => {
+                (SnapshotPartSource::Local(offset), Some(local)) => local.read(offset + part_offset, head)?,
+                (SnapshotPartSource::Local(_) | SnapshotPartSource::Inbox, _) => {
                     self.open_part_file(part_index)?.read_at(head, part_offset)?;
                 }
             }

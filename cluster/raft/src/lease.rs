@@ -32,7 +32,7 @@ impl LeaderContact {
     /// Records a coalesced heartbeat, which bypasses the Raft library. It only counts while the lease is
     /// valid: after that the library may be about to start an election, which only a message through the
     /// library can prevent.
-    pub(crate) fn record_idle_leader(&self) -> bool {
+    pub(crate) fn record_idle_heartbeat(&self) -> bool {
         let is_lease_valid = self.time_since_contact().is_some_and(|elapsed| elapsed < self.lease);
         if is_lease_valid {
             self.record_contact(1);
@@ -49,14 +49,15 @@ impl LeaderContact {
     /// Returns whether this replica must reject other candidates although the Raft library would grant its
     /// vote.
     pub(crate) fn withholds_vote(&self) -> bool {
-        self.is_out_of_band() && self.time_since_contact().is_some_and(|elapsed| elapsed < self.lease)
+        self.last_contact_bypassed_raft()
+            && self.time_since_contact().is_some_and(|elapsed| elapsed < self.lease)
     }
 
     /// Returns how long after the last leader contact to tick this replica's Raft library. The library
     /// randomises its own delay after a lease that it knows of. For other leases the delay is randomised
     /// here, so that replicas do not all start elections at once.
-    pub(crate) fn tick_delay(&self, wait_min: Duration, wait_max: Duration) -> Duration {
-        if !self.is_out_of_band() {
+    pub(crate) fn election_tick_delay(&self, wait_min: Duration, wait_max: Duration) -> Duration {
+        if !self.last_contact_bypassed_raft() {
             return self.lease;
         }
         let span = u64::try_from(wait_max.saturating_sub(wait_min).as_micros()).unwrap_or(u64::MAX);
@@ -64,7 +65,7 @@ impl LeaderContact {
         self.lease + wait_min + Duration::from_micros(jitter)
     }
 
-    fn is_out_of_band(&self) -> bool {
+    fn last_contact_bypassed_raft(&self) -> bool {
         self.last_contact.load(Ordering::Relaxed) & 1 == 1
     }
 
@@ -76,7 +77,7 @@ impl LeaderContact {
 
 /// Returns whether a leader without a quorum response for this long should pause its heartbeats. It
 /// alternates between pausing and sending, so that replicas that can reach each other can elect a new leader.
-pub(crate) fn is_quiet(since_quorum_ack: Duration, lease: Duration, period: Duration) -> bool {
+pub(crate) fn should_pause_heartbeats(since_quorum_ack: Duration, lease: Duration, period: Duration) -> bool {
     let overdue = since_quorum_ack.checked_sub(lease);
     overdue.is_some_and(|overdue| (overdue.as_nanos() / period.as_nanos().max(1)).is_multiple_of(2))
 }
@@ -92,15 +93,17 @@ mod tests {
     async fn idle_heartbeat_extends_lease_and_adds_election_jitter() {
         let advance = |milliseconds| tokio::time::advance(Duration::from_millis(milliseconds));
         let contact = LeaderContact::new(Instant::now(), TEST_LEASE);
-        assert!(!contact.record_idle_leader(), "the Raft library must have seen the leader first");
+        assert!(!contact.record_idle_heartbeat(), "the Raft library must have seen the leader first");
         contact.record_leader();
         assert!(!contact.withholds_vote(), "the Raft library tracks this lease itself");
-        assert_eq!(contact.tick_delay(TICK_DELAY_BOUNDS[0], TICK_DELAY_BOUNDS[1]), TEST_LEASE);
+        assert_eq!(contact.election_tick_delay(TICK_DELAY_BOUNDS[0], TICK_DELAY_BOUNDS[1]), TEST_LEASE);
         advance(100).await;
-        assert!(contact.record_idle_leader() && contact.withholds_vote());
+        assert!(contact.record_idle_heartbeat() && contact.withholds_vote());
         let jitter: Vec<Duration> = (0..20)
             .map(|_| {
-                contact.tick_delay(TICK_DELAY_BOUNDS[0], TICK_DELAY_BOUNDS[1]).saturating_sub(TEST_LEASE)
+                contact
+                    .election_tick_delay(TICK_DELAY_BOUNDS[0], TICK_DELAY_BOUNDS[1])
+                    .saturating_sub(TEST_LEASE)
             })
             .collect();
         assert!(
@@ -109,14 +112,18 @@ mod tests {
         );
         assert!(jitter.iter().any(|wait| *wait != jitter[0]), "{jitter:?}");
         advance(130).await;
-        assert!(!contact.withholds_vote() && !contact.record_idle_leader(), "the lease has expired");
+        assert!(!contact.withholds_vote() && !contact.record_idle_heartbeat(), "the lease has expired");
         assert_eq!(contact.time_since_contact(), Some(TEST_LEASE));
     }
 
     #[test]
-    fn leader_without_quorum_alternates_pausing_and_sending() {
+    fn leader_without_quorum_pauses_heartbeats_periodically() {
         let quiet = |since_quorum_ack| {
-            is_quiet(Duration::from_millis(since_quorum_ack), TEST_LEASE, Duration::from_millis(285))
+            should_pause_heartbeats(
+                Duration::from_millis(since_quorum_ack),
+                TEST_LEASE,
+                Duration::from_millis(285),
+            )
         };
         assert_eq!(
             [0, 129, 130, 414, 415, 699, 700].map(quiet),

@@ -61,7 +61,7 @@ mod suite;
 
 #[cfg(feature = "fuzz")]
 pub use codec::decode_as_every_message;
-pub use commit_notices::IsDeferrable;
+pub use commit_notices::DeferCommitNotificationFn;
 #[cfg(not(test))]
 pub use context::{GroupContext, RaftTiming};
 pub use executor::{BackgroundWorker, Executor, LatencyModel};
@@ -72,7 +72,8 @@ pub use log_writer::LogWriter;
 #[cfg(not(test))]
 pub use receive::{ForwardHandler, ForwardHandlerError, GroupRegistry, forward_to_leader};
 pub use state_machine::{
-    CheckpointProgress, ResponseRecipient, SnapshotMark, StateMachine, StateSnapshot, StateSnapshotContent,
+    CheckpointProgress, ResponseRecipient, SnapshotMetadata, StateMachine, StateSnapshot,
+    StateSnapshotContent,
 };
 pub use status::{GroupError, GroupStatus};
 pub use types::{

@@ -3,7 +3,7 @@
 use crate::codec;
 use crate::executor::{Executor, JobSender};
 use crate::log_commands::{CompletionNotifier, LogCommand};
-use crate::tail::{EntryContent, SharedTail};
+use crate::tail::{EntryContent, SharedLogTail};
 use crate::types::{GroupId, LogId, LogPosition, RaftEntry, RaftTypes, Vote};
 use bytes::Bytes;
 use fen_store::wal::WalReader;
@@ -28,7 +28,7 @@ const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct GroupLog {
     group: GroupId,
-    tail: Arc<SharedTail>,
+    tail: Arc<SharedLogTail>,
     commands: JobSender<LogCommand>,
     reader: WalReader,
     executor: Executor,
@@ -38,7 +38,7 @@ pub(crate) struct GroupLog {
 impl GroupLog {
     pub(crate) fn new(
         group: GroupId,
-        tail: Arc<SharedTail>,
+        tail: Arc<SharedLogTail>,
         commands: JobSender<LogCommand>,
         reader: WalReader,
         executor: Executor,
@@ -73,7 +73,7 @@ impl GroupLog {
     }
 
     /// Returns the in-memory state of the group's log.
-    pub(crate) fn tail(&self) -> Arc<SharedTail> {
+    pub(crate) fn tail(&self) -> Arc<SharedLogTail> {
         self.tail.clone()
     }
 
@@ -88,8 +88,8 @@ impl GroupLog {
     }
 
     /// Releases the hold on entries up to `through`, which no other consumer needs.
-    pub(crate) fn release_through(&self, through: u64) {
-        self.tail.lock_state().release_through(through);
+    pub(crate) fn release_retention_through(&self, through: u64) {
+        self.tail.lock_state().release_retention_through(through);
     }
 
     /// Reads entries in `start..end`, up to the size limit of one read.
@@ -109,7 +109,7 @@ impl GroupLog {
 pub(crate) fn load_entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
     match content {
         EntryContent::Cached { log_position: place, kind, timestamp, body } => {
-            codec::entry_from(place.log_id(), kind, timestamp, body)
+            codec::from_stored_entry(place.log_id(), kind, timestamp, body)
         }
         EntryContent::OnDisk { log_position: place, position } => {
             let frame = reader.read(position).map_err(io::Error::other)?;
@@ -123,7 +123,7 @@ pub(crate) fn load_entry(reader: &WalReader, content: EntryContent) -> io::Resul
             }
             let (kind, timestamp, body) =
                 (stored.kind, stored.timestamp.get(), Bytes::copy_from_slice(stored.body));
-            codec::entry_from(place.log_id(), kind, timestamp, body)
+            codec::from_stored_entry(place.log_id(), kind, timestamp, body)
         }
     }
 }
@@ -292,7 +292,7 @@ mod tests {
         let mut log = log_writer.group_log(GroupId(3));
         let at = |index| LogPosition { term: 1, index }.log_id();
         let entries: Vec<RaftEntry> = (1..6)
-            .map(|index| codec::entry_from(at(index), codec::kind::BLANK, 0, Bytes::new()).unwrap())
+            .map(|index| codec::from_stored_entry(at(index), codec::kind::BLANK, 0, Bytes::new()).unwrap())
             .collect();
         log.tail.append(&entries);
         log.save_committed(Some(at(3))).await.unwrap();

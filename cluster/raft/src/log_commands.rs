@@ -1,7 +1,7 @@
 //! Commands that a group's log sends to the log writer, and their completion callbacks.
 
-use crate::tail::SharedTail;
-use crate::term_starts::TermStarts;
+use crate::tail::SharedLogTail;
+use crate::term_starts::TermStartIndexes;
 use crate::types::{GroupId, LogPosition, RaftEntry, RaftTypes, Vote};
 use openraft::storage::IOFlushed;
 use std::io;
@@ -29,11 +29,16 @@ impl CompletionNotifier {
 /// A command for the log writer.
 pub(crate) enum LogCommand {
     /// Appends entries to a group's log.
-    Entries { group: GroupId, entries: Vec<RaftEntry>, tail: Arc<SharedTail>, completion: CompletionNotifier },
+    Entries {
+        group: GroupId,
+        entries: Vec<RaftEntry>,
+        tail: Arc<SharedLogTail>,
+        completion: CompletionNotifier,
+    },
     /// Persists a vote and the term starts of purged entries.
-    Vote { group: GroupId, vote: Vote, purged_terms: TermStarts, completion: CompletionNotifier },
+    Vote { group: GroupId, vote: Vote, purged_terms: TermStartIndexes, completion: CompletionNotifier },
     /// Persists a group's commit index and what is known about the other replicas' logs. Not urgent.
-    Committed { group: GroupId, at: LogPosition, tail: Arc<SharedTail> },
+    Committed { group: GroupId, at: LogPosition, tail: Arc<SharedLogTail> },
     /// Discards the entries from this index on.
     Truncate { group: GroupId, from: u64 },
     /// Purges entries up to this position, then recycles the segments that no group needs any more.

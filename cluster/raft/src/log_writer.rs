@@ -13,9 +13,9 @@ use crate::log::GroupLog;
 use crate::log_commands::{CompletionNotifier, LogCommand};
 #[cfg(feature = "mutations")]
 use crate::mutations::{self, InjectableBug};
-use crate::peer_logs::PeerLogs;
-use crate::tail::{SharedTail, TailState};
-use crate::term_starts::TermStarts;
+use crate::peer_logs::PeerLogProgressMap;
+use crate::tail::{LogTailState, SharedLogTail};
+use crate::term_starts::TermStartIndexes;
 use crate::types::{GroupId, LogPosition, RaftEntry};
 use crate::witness::LogWitness;
 use fen_book::Timestamp;
@@ -33,7 +33,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 /// The capacity of the command queue. Callers wait when it is full.
-const COMMANDS_MAX: usize = 4_096;
+const LOG_COMMAND_QUEUE_CAPACITY: usize = 4_096;
 /// A commit index alone does not justify an immediate write. It is flushed with the next write, or after this
 /// delay.
 const COMMIT_INDEX_FLUSH_DELAY: Duration = Duration::from_millis(50);
@@ -49,7 +49,7 @@ pub struct LogWriter {
     executor: Executor,
     commands: JobSender<LogCommand>,
     reader: WalReader,
-    groups: Arc<Mutex<HashMap<GroupId, Arc<SharedTail>>>>,
+    groups: Arc<Mutex<HashMap<GroupId, Arc<SharedLogTail>>>>,
     cache_bytes_max: usize,
     /// The maximum bytes of each group's log retained for archiving.
     retained_bytes_max: Option<u64>,
@@ -69,7 +69,7 @@ impl LogWriter {
         options: &WalOptions,
         cache_bytes_max: usize,
     ) -> Result<Self, WalError> {
-        let mut states: HashMap<GroupId, TailState> = HashMap::new();
+        let mut states: HashMap<GroupId, LogTailState> = HashMap::new();
         let mut visit = |position: FramePosition, frame: RecoveredFrame<'_>| {
             apply_recovered_frame(&mut states, position, &frame).map_err(Into::into)
         };
@@ -79,9 +79,9 @@ impl LogWriter {
         }
         let tails = states
             .into_iter()
-            .map(|(group, state)| (group, Arc::new(SharedTail::new(state, cache_bytes_max))));
+            .map(|(group, state)| (group, Arc::new(SharedLogTail::new(state, cache_bytes_max))));
         let groups = Arc::new(Mutex::new(tails.collect::<HashMap<_, _>>()));
-        let (commands, queue) = executor.create_job_queue(COMMANDS_MAX);
+        let (commands, queue) = executor.create_job_queue(LOG_COMMAND_QUEUE_CAPACITY);
         let (failure_sender, failed) = watch::channel(None);
         let reader = wal.reader();
         let disk_space = DiskSpace::default();
@@ -128,7 +128,7 @@ impl LogWriter {
         let mut groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
         let tail = groups
             .entry(group)
-            .or_insert_with(|| Arc::new(SharedTail::new(TailState::default(), self.cache_bytes_max)))
+            .or_insert_with(|| Arc::new(SharedLogTail::new(LogTailState::default(), self.cache_bytes_max)))
             .clone();
         if let Some(bytes_max) = self.retained_bytes_max {
             tail.lock_state().enable_retention(bytes_max);
@@ -152,7 +152,7 @@ impl LogWriter {
     }
 
     /// Returns the last purged entry of a group that is not running, and all later entries, committed or not.
-    pub fn read_group(
+    pub fn read_stopped_group_log(
         &self,
         group: GroupId,
     ) -> io::Result<(Option<LogPosition>, Vec<crate::CommittedEntry>)> {
@@ -198,7 +198,7 @@ fn log_position(index: LogIndex, term: u64) -> LogPosition {
 
 /// Applies one log frame to the recovered state of its group.
 fn apply_recovered_frame(
-    states: &mut HashMap<GroupId, TailState>,
+    states: &mut HashMap<GroupId, LogTailState>,
     position: FramePosition,
     frame: &RecoveredFrame<'_>,
 ) -> io::Result<()> {
@@ -213,11 +213,11 @@ fn apply_recovered_frame(
             match *name {
                 VOTE_METADATA_KEY => {
                     state.set_vote(reader.vote()?);
-                    state.purged_terms.extend(TermStarts::read(&mut reader)?.positions());
+                    state.purged_terms.extend(TermStartIndexes::read(&mut reader)?.positions());
                 }
                 COMMITTED_METADATA_KEY => {
                     state.set_committed(reader.optional_log_id()?.map(LogPosition::from_log_id));
-                    state.peers = PeerLogs::read(&mut reader)?;
+                    state.peers = PeerLogProgressMap::read(&mut reader)?;
                 }
                 _unknown => {
                     return Err(codec::malformed_message_error("group metadata record has an unknown key"));
@@ -242,7 +242,7 @@ struct LogWorker {
     executor: Executor,
     wal: Wal,
     queue: JobReceiver<LogCommand>,
-    groups: Arc<Mutex<HashMap<GroupId, Arc<SharedTail>>>>,
+    groups: Arc<Mutex<HashMap<GroupId, Arc<SharedLogTail>>>>,
     /// Commands that are staged but not yet durable.
     staged: Vec<StagedWrite>,
     failure_sender: watch::Sender<Option<String>>,
@@ -268,7 +268,7 @@ struct StagedWrite {
 
 /// The positions that one group's entries will have once the write completes.
 struct EntryPositions {
-    tail: Arc<SharedTail>,
+    tail: Arc<SharedLogTail>,
     entries: Vec<(LogPosition, FramePosition)>,
 }
 
@@ -277,25 +277,25 @@ impl LogWorker {
     async fn run(mut self) {
         if let Err(error) = self.serve().await {
             self.fail_all_waiters(&error);
-            self.reject_remaining().await;
+            self.reject_remaining_commands().await;
         }
     }
 
     async fn serve(&mut self) -> Result<(), WalError> {
         let (mut has_unflushed, mut timeout) = (false, COMMIT_INDEX_FLUSH_DELAY);
         loop {
-            match self.queue.next_within(timeout).await {
+            match self.queue.next_job_with_timeout(timeout).await {
                 Ok(Some(command)) => {
                     timeout = COMMIT_INDEX_FLUSH_DELAY;
                     self.executor.simulate_delay("log-writer").await;
-                    self.stage_queued(command).await?;
+                    self.stage_queued_commands(command).await?;
                     if self.reserve.checked_segment != Some(self.wal.current_segment()) {
-                        self.ensure_reserve()?;
+                        self.ensure_spare_segment()?;
                     }
                     has_unflushed = self.staged.is_empty();
                     #[cfg(feature = "mutations")]
                     if mutations::is_injected(InjectableBug::AckedBeforeDurable) {
-                        self.acknowledge_early();
+                        self.acknowledge_before_sync();
                         has_unflushed = true;
                     }
                     if !has_unflushed {
@@ -306,8 +306,8 @@ impl LogWorker {
                     if std::mem::take(&mut has_unflushed) {
                         self.commit()?;
                     }
-                    self.wal.commit_and_settle()?;
-                    self.ensure_reserve()?;
+                    self.wal.commit_and_mark_complete()?;
+                    self.ensure_spare_segment()?;
                     if self.reserve.low_space_guard.is_none() {
                         timeout = IDLE_MAINTENANCE_INTERVAL;
                     }
@@ -319,9 +319,9 @@ impl LogWorker {
 
     /// Ensures that a spare segment exists. If there is no space for one, marks the node as low on disk
     /// space.
-    fn ensure_reserve(&mut self) -> Result<(), WalError> {
+    fn ensure_spare_segment(&mut self) -> Result<(), WalError> {
         self.reserve.checked_segment = Some(self.wal.current_segment());
-        match self.wal.spare_pool().ensure_one() {
+        match self.wal.spare_pool().ensure_spare_file() {
             Ok(()) => self.reserve.low_space_guard = None,
             Err(error @ WalError::Full { .. }) => {
                 if self.reserve.low_space_guard.is_none() {
@@ -335,7 +335,7 @@ impl LogWorker {
     }
 
     /// Stages a command and all those queued behind it.
-    async fn stage_queued(&mut self, command: LogCommand) -> Result<(), WalError> {
+    async fn stage_queued_commands(&mut self, command: LogCommand) -> Result<(), WalError> {
         self.write(command).await?;
         while let Some(command) = self.queue.try_next() {
             self.write(command).await?;
@@ -344,7 +344,7 @@ impl LogWorker {
     }
 
     #[cfg(feature = "mutations")]
-    fn acknowledge_early(&mut self) {
+    fn acknowledge_before_sync(&mut self) {
         for staged in &mut self.staged {
             let placeholder = CompletionNotifier::Waiting(tokio::sync::oneshot::channel().0);
             std::mem::replace(&mut staged.done, placeholder).complete(Ok(()));
@@ -417,7 +417,7 @@ impl LogWorker {
     }
 
     async fn stage_entry(&mut self, group: GroupId, entry: &RaftEntry) -> Result<FramePosition, WalError> {
-        let (kind, timestamp, body) = codec::entry_body(entry);
+        let (kind, timestamp, body) = codec::to_stored_entry(entry);
         let entry = wal::WalEntry {
             group: wal::GroupId::new(group.0),
             index: LogIndex::new(entry.log_id.index),
@@ -496,9 +496,9 @@ impl LogWorker {
     }
 
     /// Rejects every further command with the fatal error.
-    async fn reject_remaining(&mut self) {
+    async fn reject_remaining_commands(&mut self) {
         let reason = self.failure_sender.borrow().clone().unwrap_or_default();
-        while let Ok(command) = self.queue.next_within(COMMIT_INDEX_FLUSH_DELAY).await {
+        while let Ok(command) = self.queue.next_job_with_timeout(COMMIT_INDEX_FLUSH_DELAY).await {
             match command {
                 Some(
                     LogCommand::Entries { completion: done, .. }
@@ -535,11 +535,11 @@ mod tests {
     }
 
     /// Creates a worker for one group with small segments.
-    fn test_worker(disk: Arc<MemoryDisk>) -> (LogWorker, Arc<SharedTail>) {
+    fn test_worker(disk: Arc<MemoryDisk>) -> (LogWorker, Arc<SharedLogTail>) {
         let options = WalOptions { segment_bytes: 32 << 10, ..WalOptions::new(1) };
         let mut visit = |_: FramePosition, _: RecoveredFrame<'_>| Ok(());
         let (wal, _) = Wal::open(disk, Path::new("wal"), &options, SegmentNumber::FIRST, &mut visit).unwrap();
-        let tail = Arc::new(SharedTail::new(TailState::default(), 1));
+        let tail = Arc::new(SharedLogTail::new(LogTailState::default(), 1));
         let groups = Arc::new(Mutex::new(HashMap::from([(TEST_GROUP, tail.clone())])));
         let (queue, failure_sender) = (JobReceiver::never(), watch::channel(None).0);
         let worker = LogWorker {

@@ -3,12 +3,12 @@
 
 use crate::adapter::RaftSnapshot;
 use crate::codec::{self, BytesReader, BytesWriter};
-use crate::commit_notices::{CommitNotices, IsDeferrable, NOTICE_DELAY};
+use crate::commit_notices::{COMMIT_NOTIFICATION_DELAY, CommitNotificationState, DeferCommitNotificationFn};
 use crate::executor::Executor;
 use crate::idle::HeartbeatActivity;
 use crate::inbox;
 use crate::state_machine::StateSnapshotContent;
-use crate::tail::SharedTail;
+use crate::tail::SharedLogTail;
 use crate::types::{GroupId, LogPosition, Peer, RaftTypes, Vote};
 use bytes::{Bytes, BytesMut};
 use fen_net::{FrameBody, FrameKind, Link, LinkCall, LinkPool, NetError, NodeId, StreamKind};
@@ -45,9 +45,9 @@ pub(crate) mod kind {
     pub(crate) const STATE_SNAPSHOT_PARTS: FrameKind = FrameKind(24);
     pub(crate) const STATE_SNAPSHOT_MISSING: FrameKind = FrameKind(25);
     pub(crate) const STATE_SNAPSHOT_KEEPALIVE: FrameKind = FrameKind(26);
-    /// Requires protocol version [`HEARTBEATS_SINCE`](super::HEARTBEATS_SINCE).
+    /// Requires protocol version [`UNARY_HEARTBEAT_PROTOCOL_MIN`](super::UNARY_HEARTBEAT_PROTOCOL_MIN).
     pub(crate) const HEARTBEAT: FrameKind = FrameKind(27);
-    /// Kind 28. Requires protocol version [`MIN_PROTOCOL_VERSION`](crate::idle::MIN_PROTOCOL_VERSION).
+    /// Kind 28. Requires protocol version [`IDLE_HEARTBEAT_PROTOCOL_MIN`](crate::idle::IDLE_HEARTBEAT_PROTOCOL_MIN).
     pub(crate) const IDLE_HEARTBEAT: FrameKind = crate::idle::COALESCED_HEARTBEAT_KIND;
     /// Sent before a snapshot. Earlier releases reject it as unknown.
     pub(crate) const TERM_STARTS: FrameKind = FrameKind(29);
@@ -55,9 +55,9 @@ pub(crate) mod kind {
 
 /// First protocol version in which a heartbeat is a single request and response. Earlier versions open an
 /// empty append stream, which costs both sides tasks and queues many times a second per group.
-const HEARTBEATS_SINCE: u16 = 4;
+const UNARY_HEARTBEAT_PROTOCOL_MIN: u16 = 4;
 /// Maximum number of in-flight requests per follower.
-const WINDOW_REQUESTS: usize = 16;
+const IN_FLIGHT_APPENDS_MAX: usize = 16;
 /// A peer that does not respond within this time is considered unreachable.
 const RPC_TIMEOUT: Duration = Duration::from_secs(2);
 /// The receiver of a snapshot must report progress at least this often, or the snapshot is sent again.
@@ -66,7 +66,7 @@ const STATE_SNAPSHOT_CHUNK_BYTES: u64 = 1 << 20;
 /// Maximum number of parts in a snapshot: 1 TiB with 64 KiB pages.
 pub(crate) const STATE_SNAPSHOT_PARTS_MAX: usize = 1 << 24;
 /// Number of snapshot parts listed in one frame.
-const PARTS_PER_FRAME: usize = 1 << 16;
+const SNAPSHOT_PARTS_PER_FRAME: usize = 1 << 16;
 
 /// Creates a group's client for each peer.
 pub(crate) struct PeerClientFactory {
@@ -74,9 +74,9 @@ pub(crate) struct PeerClientFactory {
     pub(crate) links: LinkPool,
     pub(crate) executor: Executor,
     /// The group's log, which records what followers have acknowledged.
-    pub(crate) tail: Arc<SharedTail>,
+    pub(crate) tail: Arc<SharedLogTail>,
     pub(crate) activity: HeartbeatActivity,
-    pub(crate) is_deferrable: IsDeferrable,
+    pub(crate) is_deferrable: DeferCommitNotificationFn,
 }
 
 impl RaftNetworkFactory<RaftTypes> for PeerClientFactory {
@@ -120,7 +120,7 @@ impl PeerClientFactory {
 struct FollowerContext {
     node: u64,
     term: u64,
-    tail: Arc<SharedTail>,
+    tail: Arc<SharedLogTail>,
 }
 
 /// A group's client for one peer.
@@ -130,7 +130,7 @@ pub(crate) struct PeerClient {
     data_link: Link,
     /// Whether this client sends only heartbeats.
     heartbeats_only: bool,
-    is_deferrable: IsDeferrable,
+    is_deferrable: DeferCommitNotificationFn,
     activity: HeartbeatActivity,
     executor: Executor,
     follower: FollowerContext,
@@ -167,12 +167,12 @@ impl PeerClient {
         request: AppendEntriesRequest<RaftTypes>,
     ) -> Result<StreamAppendResult<RaftTypes>, RemoteError> {
         let response = self.call(kind::HEARTBEAT, encode_append(request, &self.follower.tail)).await?;
-        codec::read_append_result(response).map_err(|error| io_to_rpc_error(&error))
+        codec::decode_append_result(response).map_err(|error| io_to_rpc_error(&error))
     }
 }
 
 impl NetStreamAppend<RaftTypes> for PeerClient {
-    /// Keeps up to [`WINDOW_REQUESTS`] requests in flight. The peer responds in request order.
+    /// Keeps up to [`IN_FLIGHT_APPENDS_MAX`] requests in flight. The peer responds in request order.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
@@ -181,18 +181,18 @@ impl NetStreamAppend<RaftTypes> for PeerClient {
     where
         S: Stream<Item = AppendEntriesRequest<RaftTypes>> + OptionalSend + Unpin + 'static,
     {
-        if self.heartbeats_only && self.activity.is_quiet() {
+        if self.heartbeats_only && self.activity.should_pause_heartbeats() {
             let reason =
                 AnyError::error("this leader has lost its quorum and has temporarily paused heartbeats");
             return Box::pin(async move { Err(RPCError::Unreachable(Unreachable::new(&reason))) });
         }
-        if self.heartbeats_only && self.control.protocol_version() >= HEARTBEATS_SINCE {
+        if self.heartbeats_only && self.control.protocol_version() >= UNARY_HEARTBEAT_PROTOCOL_MIN {
             let responses: BoxStream<'s, _> = Box::pin(input.then(|request| self.send_heartbeat(request)));
             return Box::pin(async move { Ok(responses) });
         }
         let mut call = self.data_link.open();
         call.send_end_on_drop();
-        let (window, in_flight) = mpsc::channel(WINDOW_REQUESTS);
+        let (window, in_flight) = mpsc::channel(IN_FLIGHT_APPENDS_MAX);
         let log = (self.group, self.follower.tail.clone());
         let send_task = SendTask::start(input, call.sender(), log, window, self.is_deferrable);
         let state =
@@ -220,11 +220,11 @@ impl NetStreamAppend<RaftTypes> for PeerClient {
 
 /// Encodes a request for a follower. The commit index is capped at what is durable on this node, so the
 /// follower knows that the leader's disk held those entries.
-fn encode_append(mut request: AppendEntriesRequest<RaftTypes>, tail: &SharedTail) -> FrameBody {
+fn encode_append(mut request: AppendEntriesRequest<RaftTypes>, tail: &SharedLogTail) -> FrameBody {
     let committed = request.leader_commit.map(LogPosition::from_log_id);
     request.leader_commit =
         committed.and_then(|position| tail.last_durable_through(position)).map(LogPosition::log_id);
-    codec::append_request(&request)
+    codec::encode_append_request(&request)
 }
 
 struct ResponseStream {
@@ -243,7 +243,7 @@ impl ResponseStream {
             Ok(Err(reason)) => return Err(net_to_rpc_error(&reason)),
             Err(_elapsed) => return Err(net_to_rpc_error(&timeout_error)),
         };
-        codec::read_append_result(frame.body.into_bytes()).map_err(|error| io_to_rpc_error(&error))
+        codec::decode_append_result(frame.body.into_bytes()).map_err(|error| io_to_rpc_error(&error))
     }
 }
 
@@ -254,16 +254,16 @@ impl SendTask {
     fn start<S>(
         input: S,
         sender: fen_net::CallSender,
-        (group, tail): (GroupId, Arc<SharedTail>),
+        (group, tail): (GroupId, Arc<SharedLogTail>),
         window: mpsc::Sender<bool>,
-        is_deferrable: IsDeferrable,
+        is_deferrable: DeferCommitNotificationFn,
     ) -> Self
     where
         S: Stream<Item = AppendEntriesRequest<RaftTypes>> + Send + Unpin + 'static,
     {
         let mut input = input.fuse();
         Self(tokio::spawn(async move {
-            let (mut notices, mut announced) = (CommitNotices::default(), None);
+            let (mut notices, mut announced) = (CommitNotificationState::default(), None);
             let send = async |request: AppendEntriesRequest<RaftTypes>| {
                 window.send(!request.entries.is_empty()).await.is_ok()
                     && sender.send(kind::APPEND, group.0, encode_append(request, &tail)).await.is_ok()
@@ -288,7 +288,7 @@ impl SendTask {
                     notices.record_entry(entry.log_id.index, can_wait);
                 }
                 let has_entries = !request.entries.is_empty();
-                if notices.announce_if_due(request.leader_commit.map(|committed| committed.index)) {
+                if notices.announce_commit_if_due(request.leader_commit.map(|committed| committed.index)) {
                     announced = request.leader_commit;
                 } else if has_entries {
                     request.leader_commit = announced;
@@ -298,7 +298,10 @@ impl SendTask {
                 }
                 let deadline = delayed.take().map(|(_, deadline)| deadline);
                 if !has_entries && notices.has_sent_entries() {
-                    delayed = Some((request, deadline.unwrap_or_else(|| Instant::now() + NOTICE_DELAY)));
+                    delayed = Some((
+                        request,
+                        deadline.unwrap_or_else(|| Instant::now() + COMMIT_NOTIFICATION_DELAY),
+                    ));
                 } else if !send(request).await {
                     return;
                 }
@@ -319,8 +322,8 @@ impl NetVote<RaftTypes> for PeerClient {
         request: VoteRequest<RaftTypes>,
         _option: RPCOption,
     ) -> Result<VoteResponse<RaftTypes>, RemoteError> {
-        let body = self.call(kind::VOTE, codec::vote_request(&request)).await?;
-        let response = codec::read_vote_response(body).map_err(|error| io_to_rpc_error(&error))?;
+        let body = self.call(kind::VOTE, codec::encode_vote_request(&request)).await?;
+        let response = codec::decode_vote_response(body).map_err(|error| io_to_rpc_error(&error))?;
         if response.vote_granted {
             let FollowerContext { node, tail, .. } = &self.follower;
             tail.lock_state().peers.record_vote(*node, request.vote.leader_id.term);
@@ -333,8 +336,8 @@ impl NetVote<RaftTypes> for PeerClient {
         request: VoteRequest<RaftTypes>,
         _option: RPCOption,
     ) -> Result<VoteResponse<RaftTypes>, RemoteError> {
-        let response = self.call(kind::PRE_VOTE, codec::vote_request(&request)).await?;
-        codec::read_vote_response(response).map_err(|error| io_to_rpc_error(&error))
+        let response = self.call(kind::PRE_VOTE, codec::encode_vote_request(&request)).await?;
+        codec::decode_vote_response(response).map_err(|error| io_to_rpc_error(&error))
     }
 }
 
@@ -344,7 +347,8 @@ impl NetTransferLeader<RaftTypes> for PeerClient {
         request: TransferLeaderRequest<RaftTypes>,
         _option: RPCOption,
     ) -> Result<TransferLeaderResponse<RaftTypes>, RemoteError> {
-        let response = self.call(kind::TRANSFER_LEADER, codec::transfer_request(&request)).await?;
+        let response =
+            self.call(kind::TRANSFER_LEADER, codec::encode_transfer_leader_request(&request)).await?;
         let mut reader = BytesReader(response);
         let read = |reader: &mut BytesReader| match reader.u8()? {
             0 => Ok(Ok(())),
@@ -361,7 +365,7 @@ impl NetTransferLeader<RaftTypes> for PeerClient {
     }
 }
 
-pub(crate) fn transfer_response(response: &TransferLeaderResponse<RaftTypes>) -> FrameBody {
+pub(crate) fn encode_transfer_leader_response(response: &TransferLeaderResponse<RaftTypes>) -> FrameBody {
     let mut writer = BytesWriter::default();
     match response {
         Ok(()) => writer.u8(0),
@@ -432,14 +436,14 @@ impl PeerClient {
         let send = async |frame_kind, body| sender.send(frame_kind, self.group.0, body).await;
         let send_part_list = async {
             send(kind::STATE_SNAPSHOT_BEGIN, FrameBody::from(writer.finish())).await?;
-            for chunk in parts.chunks(PARTS_PER_FRAME) {
+            for chunk in parts.chunks(SNAPSHOT_PARTS_PER_FRAME) {
                 send(kind::STATE_SNAPSHOT_PARTS, codec::encode_snapshot_parts(chunk)).await?;
             }
             Ok::<(), NetError>(())
         };
         send_part_list.await.map_err(|reason| net_to_rpc_error(&reason))?;
         let missing = await_snapshot_response(&mut call, kind::STATE_SNAPSHOT_MISSING).await?;
-        let missing = codec::read_bits(&missing, parts.len()).map_err(|error| io_to_rpc_error(&error))?;
+        let missing = codec::decode_bitmap(&missing, parts.len()).map_err(|error| io_to_rpc_error(&error))?;
         let sending = async {
             for range in inbox::byte_ranges(parts.iter().map(|part| part.bytes).zip(missing)) {
                 let mut offset = range.start;

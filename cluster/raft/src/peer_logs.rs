@@ -5,7 +5,7 @@
 //! as the entries themselves.
 //!
 //! A leader in turn announces a commit only once the entries are on its own disk
-//! ([`SharedTail::last_durable_through`](crate::tail::SharedTail::last_durable_through)), so followers know that its log holds everything it
+//! ([`SharedLogTail::last_durable_through`](crate::tail::SharedLogTail::last_durable_through)), so followers know that its log holds everything it
 //! reports as committed.
 
 use crate::codec::{BytesReader, BytesWriter};
@@ -18,7 +18,7 @@ const PEERS_MAX: usize = 100;
 
 /// The state that a peer's log is known to have reached.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct PeerLog {
+pub(crate) struct PeerLogProgress {
     /// The highest committed entry that the peer has acknowledged.
     pub(crate) position: LogPosition,
     /// The latest term in which the peer voted for this node.
@@ -27,16 +27,16 @@ pub(crate) struct PeerLog {
 
 /// The known peer logs of one group, by peer id.
 #[derive(Default)]
-pub(crate) struct PeerLogs {
-    known: BTreeMap<u64, PeerLog>,
+pub(crate) struct PeerLogProgressMap {
+    known: BTreeMap<u64, PeerLogProgress>,
     /// Each follower's last acknowledged entry, with this node's term as leader at that time. The entry may
     /// not be committed yet.
     acknowledged: BTreeMap<u64, (u64, LogPosition)>,
 }
 
-impl PeerLogs {
+impl PeerLogProgressMap {
     /// Returns the known state of a peer's log, if any.
-    pub(crate) fn get(&self, peer: u64) -> Option<PeerLog> {
+    pub(crate) fn get(&self, peer: u64) -> Option<PeerLogProgress> {
         self.known.get(&peer).copied()
     }
 
@@ -87,7 +87,7 @@ impl PeerLogs {
         for _peer in 0..reader.u32()? {
             let peer = reader.u64()?;
             let position = LogPosition { term: reader.u64()?, index: reader.u64()? };
-            logs.known.insert(peer, PeerLog { position, voted_term: reader.u64()? });
+            logs.known.insert(peer, PeerLogProgress { position, voted_term: reader.u64()? });
         }
         Ok(logs)
     }
@@ -98,15 +98,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn peer_logs_round_trip_and_are_absent_in_old_markers() {
-        let mut logs = PeerLogs::default();
+    fn peer_log_progress_round_trips_and_is_absent_in_old_records() {
+        let mut logs = PeerLogProgressMap::default();
         logs.record_vote(7, 3);
         logs.record_acknowledgement(2, 1, LogPosition { term: 1, index: 5 });
         logs.record_commit(1, LogPosition { term: 1, index: 5 }, |_| false);
         let mut writer = BytesWriter::default();
         logs.write(&mut writer);
-        let decoded = PeerLogs::read(&mut BytesReader(writer.finish().into())).unwrap();
+        let decoded = PeerLogProgressMap::read(&mut BytesReader(writer.finish().into())).unwrap();
         assert_eq!(decoded.known, logs.known);
-        assert!(PeerLogs::read(&mut BytesReader(bytes::Bytes::new())).unwrap().known.is_empty());
+        assert!(PeerLogProgressMap::read(&mut BytesReader(bytes::Bytes::new())).unwrap().known.is_empty());
     }
 }

@@ -6,8 +6,8 @@ use crate::group::ReplicationGroup;
 use crate::inbox::SnapshotInbox;
 use crate::network::{self, kind};
 use crate::replica::Replica;
-use crate::state_machine::{MachineJob, StateMachine, StateSnapshotContent};
-use crate::term_starts::TermStarts;
+use crate::state_machine::{StateMachine, StateMachineJob, StateSnapshotContent};
+use crate::term_starts::TermStartIndexes;
 use crate::types::{GroupId, IdleGroup, LogPosition, RaftTypes, Vote};
 use bytes::Bytes;
 use fen_net::{Frame, FrameBody, FrameKind, Hello, NodeId, ResponseQueue, Session, SessionFactory};
@@ -26,17 +26,17 @@ use tokio::sync::{Semaphore, mpsc};
 
 /// First behaviour version in which a leader announces a commit to its followers only once the entries are on
 /// its own disk.
-const DURABLE_COMMITS_SINCE: u16 = 5;
+const DURABLE_COMMIT_BEHAVIOUR_MIN: u16 = 5;
 /// Maximum number of queued requests per stream.
 const STREAM_REQUESTS_MAX: usize = 32;
 /// Maximum number of open streams, and of open snapshot transfers, per connection.
 const OPEN_CALLS_MAX: usize = 256;
 /// Maximum number of in-flight client requests forwarded by peers.
-const FORWARDED_MAX: usize = 1_024;
+const FORWARDED_REQUESTS_MAX: usize = 1_024;
 /// Maximum number of queued frames per incoming snapshot.
 const STATE_SNAPSHOT_FRAMES_MAX: usize = 8;
 /// How long the target of a leadership transfer waits for the rest of the leader's log.
-const TRANSFER_CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
+const LEADER_TRANSFER_CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval between keepalives to the sender while a snapshot is being installed.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -75,7 +75,7 @@ pub struct GroupRegistry {
 impl GroupRegistry {
     /// Creates an empty registry. Snapshots from peers are received through `inbox`.
     pub fn new(inbox: SnapshotInbox, serve: Arc<dyn ForwardHandler>) -> Self {
-        let forwarded = Arc::new(Semaphore::new(FORWARDED_MAX));
+        let forwarded = Arc::new(Semaphore::new(FORWARDED_REQUESTS_MAX));
         Self { replicas: Arc::default(), serve, forwarded, inbox }
     }
 
@@ -93,7 +93,7 @@ impl GroupRegistry {
     /// Handles a leader's combined heartbeat for its idle groups. Returns the groups in which it must contact
     /// the local replica directly.
     fn out_of_sync_groups(&self, leader: NodeId, message: Bytes) -> io::Result<Vec<GroupId>> {
-        let idle = codec::read_idle_groups(message)?;
+        let idle = codec::decode_idle_groups(message)?;
         let replicas = self.replicas.read().unwrap_or_else(PoisonError::into_inner);
         let in_sync = |idle: &&IdleGroup| {
             replicas.get(&idle.group).is_some_and(|replica| replica.is_in_sync(leader, idle))
@@ -111,7 +111,7 @@ impl SessionFactory for GroupRegistry {
         Box::new(PeerSession {
             groups: self.clone(),
             peer: hello.from,
-            commits_are_durable: hello.release.behaviour >= DURABLE_COMMITS_SINCE,
+            commits_are_durable: hello.release.behaviour >= DURABLE_COMMIT_BEHAVIOUR_MIN,
             outbox,
             streams: HashMap::new(),
             state_snapshots: HashMap::new(),
@@ -169,7 +169,7 @@ impl PeerSession {
             kind::FORWARD => self.serve_forwarded_request(GroupId(group), message, reply),
             kind::IDLE_HEARTBEAT => {
                 let out_of_sync = self.groups.out_of_sync_groups(self.peer, message)?;
-                reply.send(frame_kind, codec::group_ids(&out_of_sync)).await;
+                reply.send(frame_kind, codec::encode_group_ids(&out_of_sync)).await;
             }
             kind::APPEND => self.append(self.replica(group)?, message, reply).await?,
             kind::STATE_SNAPSHOT_BEGIN => self.begin_state_snapshot(self.replica(group)?, message, reply)?,
@@ -207,7 +207,7 @@ impl PeerSession {
     }
 
     async fn append(&mut self, replica: Replica, message: Bytes, reply: ReplyTarget) -> io::Result<()> {
-        let request = codec::read_append_request(message)?;
+        let request = codec::decode_append_request(message)?;
         replica.check_leader_log(&request, self.commits_are_durable)?;
         let id = reply.id;
         if !self.streams.contains_key(&id) {
@@ -282,7 +282,9 @@ impl SnapshotReceiver {
         let mut parts = Vec::new();
         while (parts.len() as u64) < count {
             match self.frames.recv().await {
-                Some((kind::STATE_SNAPSHOT_PARTS, message)) => parts.extend(codec::read_parts(message)?),
+                Some((kind::STATE_SNAPSHOT_PARTS, message)) => {
+                    parts.extend(codec::decode_snapshot_parts(message)?)
+                }
                 Some(_other) => {
                     return Err(codec::malformed_message_error("snapshot part list is incomplete"));
                 }
@@ -352,7 +354,7 @@ impl Replica {
             match result {
                 Ok(result) => {
                     self.record_leader_contact(&result);
-                    if !reply.send(kind::APPEND, codec::append_result(&result)).await {
+                    if !reply.send(kind::APPEND, codec::encode_append_result(&result)).await {
                         return;
                     }
                 }
@@ -372,7 +374,7 @@ impl Replica {
     /// heartbeat.
     fn is_in_sync(&self, leader: NodeId, idle: &IdleGroup) -> bool {
         let is_in_sync = !*self.stalled.borrow() && self.log.tail().lock_state().is_in_sync(leader.0, idle);
-        is_in_sync && self.is_running() && self.leader_contact.record_idle_leader()
+        is_in_sync && self.is_running() && self.leader_contact.record_idle_heartbeat()
     }
 
     /// Returns the rejection that the Raft library would send if it knew how recently an idle group's leader
@@ -398,7 +400,7 @@ impl Replica {
     ) -> io::Result<FrameBody> {
         match frame_kind {
             kind::HEARTBEAT => {
-                let request = codec::read_append_request(message)?;
+                let request = codec::decode_append_request(message)?;
                 if !request.entries.is_empty() {
                     return Err(codec::malformed_message_error("heartbeat contains entries"));
                 }
@@ -412,29 +414,29 @@ impl Replica {
                 let response = self.raft.append_entries(request).await.map_err(io::Error::other)?;
                 let result = response.into_stream_result(matching, matching);
                 self.record_leader_contact(&result);
-                Ok(codec::append_result(&result))
+                Ok(codec::encode_append_result(&result))
             }
             kind::VOTE => {
-                let request = codec::read_vote_request(message)?;
+                let request = codec::decode_vote_request(message)?;
                 let response = match self.vote_rejection(&request) {
                     Some(vote_rejection) => vote_rejection,
                     None => self.raft.vote(request).await.map_err(io::Error::other)?,
                 };
-                Ok(codec::vote_response(&response))
+                Ok(codec::encode_vote_response(&response))
             }
             kind::PRE_VOTE => {
-                let request = codec::read_vote_request(message)?;
+                let request = codec::decode_vote_request(message)?;
                 let response = match self.vote_rejection(&request) {
                     Some(vote_rejection) => vote_rejection,
                     None => self.raft.pre_vote(request).await.map_err(io::Error::other)?,
                 };
-                Ok(codec::vote_response(&response))
+                Ok(codec::encode_vote_response(&response))
             }
             kind::TRANSFER_LEADER => {
-                let request = codec::read_transfer_request(message)?;
+                let request = codec::decode_transfer_leader_request(message)?;
                 // The leader accepts no more writes, so giving up would leave the group to an election. The
                 // library waits for the remaining entries only for one minimum election timeout.
-                let deadline = tokio::time::Instant::now() + TRANSFER_CATCH_UP_TIMEOUT;
+                let deadline = tokio::time::Instant::now() + LEADER_TRANSFER_CATCH_UP_TIMEOUT;
                 let response = loop {
                     let response = self.raft.handle_transfer_leader(request.clone()).await;
                     let is_behind = matches!(
@@ -445,11 +447,11 @@ impl Replica {
                         break response;
                     }
                 };
-                Ok(network::transfer_response(&response.map_err(io::Error::other)?))
+                Ok(network::encode_transfer_leader_response(&response.map_err(io::Error::other)?))
             }
             kind::TERM_STARTS => {
                 let mut reader = BytesReader(message);
-                let (vote, starts) = (reader.vote()?, TermStarts::read(&mut reader)?);
+                let (vote, starts) = (reader.vote()?, TermStartIndexes::read(&mut reader)?);
                 reader.expect_end()?;
                 self.verify_leader_log(&vote, None, starts.positions())?;
                 self.log.tail().lock_state().purged_terms.extend(starts.positions());
@@ -489,7 +491,7 @@ impl Replica {
     async fn state_snapshot(&self) -> io::Result<Option<Arc<dyn StateSnapshotContent>>> {
         Ok(self
             .machine_handle
-            .call(MachineJob::StateSnapshot)
+            .call(StateMachineJob::StateSnapshot)
             .await?
             .map(|state_snapshot| state_snapshot.content))
     }

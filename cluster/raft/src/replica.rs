@@ -5,7 +5,7 @@
 
 use crate::adapter::StateMachineAdapter;
 use crate::any_result::AnyResult;
-use crate::clock::{self, HeartbeatClock};
+use crate::clock::{self, HeartbeatTimer};
 use crate::context::GroupContext;
 use crate::idle::HeartbeatActivity;
 use crate::inbox::SnapshotInbox;
@@ -15,7 +15,7 @@ use crate::log::{GroupLog, leader_missing_entries_message};
 use crate::mutations::{self, InjectableBug};
 use crate::network::PeerClientFactory;
 use crate::replay::ReplayBacklog;
-use crate::state_machine::{MachineHandle, ReadQuery, StateMachine};
+use crate::state_machine::{ReadQuery, StateMachine, StateMachineHandle};
 use crate::status::{GroupError, GroupStatus};
 use crate::types::{
     CommittedEntry, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition, MachineResponse, Peer,
@@ -42,7 +42,7 @@ const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct Replica {
     pub(crate) id: GroupId,
     pub(crate) raft: Raft<RaftTypes, StateMachineAdapter>,
-    pub(crate) machine_handle: MachineHandle,
+    pub(crate) machine_handle: StateMachineHandle,
     /// Whether the replica is stalled by a full disk.
     pub(crate) stalled: watch::Receiver<bool>,
     pub(crate) log: GroupLog,
@@ -65,7 +65,7 @@ impl Replica {
         Box::pin(async move {
             let replay = Arc::new(ReplayBacklog::with_limit(context.replay_bytes_max));
             let (executor, name) = (context.log_writer.executor(), format!("fen-machine-{}", id.0));
-            let is_deferrable = machine.deferrable_entries();
+            let is_deferrable = machine.commit_deferral_predicate();
             let (adapter, machine_handle) =
                 StateMachineAdapter::start(executor, &name, machine, replay.clone())
                     .map_err(group_stopped_error)?;
@@ -87,7 +87,7 @@ impl Replica {
                 .map_err(group_stopped_error)?;
             let lease = Duration::from_millis(context.timing.election_ms_max);
             let leader_contact = LeaderContact::new(context.log_writer.opened_at(), lease);
-            let clock = HeartbeatClock {
+            let clock = HeartbeatTimer {
                 group: id,
                 raft: raft.clone(),
                 leader_contact: leader_contact.clone(),
@@ -135,7 +135,7 @@ impl Replica {
         }
         let (mut metrics, lease) = (self.raft.metrics(), self.leader_contact.lease);
         let ready = async {
-            while !clock::is_ready(&metrics.borrow_and_update(), lease) {
+            while !clock::can_respond_without_waiting(&metrics.borrow_and_update(), lease) {
                 if metrics.changed().await.is_err() {
                     return;
                 }
@@ -269,7 +269,7 @@ impl Replica {
             return Err(io::Error::other(reason.clone()));
         }
         let tail = self.log.tail();
-        let missing = tail.lock_state().first_missing_on_leader(
+        let missing = tail.lock_state().first_entry_missing_on_leader(
             vote.leader_id,
             leader_commit.map(LogPosition::from_log_id),
             log,

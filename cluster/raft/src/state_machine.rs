@@ -5,7 +5,7 @@
 
 use crate::any_result::AnyResult;
 use crate::codec::BytesWriter;
-use crate::commit_notices::IsDeferrable;
+use crate::commit_notices::DeferCommitNotificationFn;
 use crate::executor::Executor;
 use crate::replay::ReplayBacklog;
 use crate::types::{
@@ -23,7 +23,7 @@ use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot};
 
 /// The capacity of the state machine's job queue.
-const JOBS_MAX: usize = 256;
+const STATE_MACHINE_QUEUE_CAPACITY: usize = 256;
 /// How long an idle state machine sleeps while its checkpoint waits for the disk.
 const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
@@ -38,14 +38,14 @@ pub enum ResponseRecipient {
 
 /// The last log position that a snapshot covers, and the group's membership at that position.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct SnapshotMark {
+pub struct SnapshotMetadata {
     /// The last applied entry, or `None` before the first.
     pub position: Option<LogPosition>,
     /// The group's encoded membership, which only the replication layer reads.
     pub membership: Bytes,
 }
 
-impl SnapshotMark {
+impl SnapshotMetadata {
     /// Returns the initial metadata of a group seeded with existing state: the given voters, and a log in
     /// which only the bootstrap entry precedes that state.
     pub fn bootstrap(members: &Members) -> io::Result<Self> {
@@ -89,7 +89,7 @@ impl StateSnapshotContent for Bytes {
 #[derive(Clone)]
 pub struct StateSnapshot {
     /// The log position and membership.
-    pub meta: SnapshotMark,
+    pub meta: SnapshotMetadata,
     /// The serialised state.
     pub content: Arc<dyn StateSnapshotContent>,
 }
@@ -108,7 +108,7 @@ pub enum CheckpointProgress {
 pub trait StateMachine: Any + Send {
     /// Returns the metadata of the durable snapshot that this state machine was opened from. Log replay
     /// starts there.
-    fn meta(&self) -> SnapshotMark;
+    fn meta(&self) -> SnapshotMetadata;
     /// Applies one entry batch. The same batches in the same order produce the same state and responses on
     /// every node. An error means a disk failure, never a response, and stops the node.
     fn apply(
@@ -124,7 +124,7 @@ pub trait StateMachine: Any + Send {
     }
     /// Returns the test for entries whose commit followers may learn as late as the next heartbeat, which saves
     /// a round trip to each of them.
-    fn deferrable_entries(&self) -> IsDeferrable {
+    fn commit_deferral_predicate(&self) -> DeferCommitNotificationFn {
         |_| false
     }
     /// Returns whether the state is safe to read. It is after a disk error, but not after an apply was
@@ -135,7 +135,7 @@ pub trait StateMachine: Any + Send {
     /// Makes the current state durable together with its metadata, and returns it for followers that need it.
     /// The log up to that position may then be purged. Slow work is only started here and
     /// [continued](Self::step_checkpoint) later. No other checkpoint starts before this one completes.
-    fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<CheckpointProgress>;
+    fn checkpoint(&mut self, meta: SnapshotMetadata) -> io::Result<CheckpointProgress>;
     /// Runs one short step of the checkpoint in progress. Called between jobs.
     fn step_checkpoint(&mut self) -> io::Result<CheckpointProgress> {
         Err(io::Error::other("no checkpoint is in progress"))
@@ -165,7 +165,7 @@ impl ReadQuery {
 }
 
 /// A job for the state machine's worker.
-pub(crate) enum MachineJob {
+pub(crate) enum StateMachineJob {
     /// Applies one entry, in log order.
     Apply {
         position: LogPosition,
@@ -174,7 +174,7 @@ pub(crate) enum MachineJob {
     },
     /// Completes once all earlier jobs are done, or returns the first error.
     Barrier(oneshot::Sender<io::Result<()>>),
-    Checkpoint(SnapshotMark, oneshot::Sender<io::Result<StateSnapshot>>),
+    Checkpoint(SnapshotMetadata, oneshot::Sender<io::Result<StateSnapshot>>),
     StateSnapshot(oneshot::Sender<io::Result<Option<StateSnapshot>>>),
     Install(StateSnapshot, oneshot::Sender<io::Result<()>>),
     Read(ReadQuery, oneshot::Sender<AnyResult>),
@@ -183,13 +183,13 @@ pub(crate) enum MachineJob {
 /// A handle to the state machine's worker. It erases the machine's type, so the replication layer is compiled
 /// once for all state machines.
 #[derive(Clone)]
-pub(crate) struct MachineHandle(mpsc::Sender<MachineJob>);
+pub(crate) struct StateMachineHandle(mpsc::Sender<StateMachineJob>);
 
 fn worker_stopped_error() -> io::Error {
     io::Error::other("the state machine worker has stopped")
 }
 
-impl MachineHandle {
+impl StateMachineHandle {
     /// Starts the worker, which exits when the last handle is dropped.
     pub(crate) fn start(
         executor: &Executor,
@@ -197,20 +197,20 @@ impl MachineHandle {
         machine: Box<dyn StateMachine>,
         replay: Arc<ReplayBacklog>,
     ) -> io::Result<Self> {
-        let (jobs, queue) = mpsc::channel(JOBS_MAX);
-        let worker = MachineWorker { machine, replay, error: None, pending_checkpoint: None };
+        let (jobs, queue) = mpsc::channel(STATE_MACHINE_QUEUE_CAPACITY);
+        let worker = StateMachineWorker { machine, replay, error: None, pending_checkpoint: None };
         executor.spawn_worker(name, run_worker(executor.clone(), worker, queue))?;
         Ok(Self(jobs))
     }
 
-    pub(crate) async fn send(&self, job: MachineJob) -> io::Result<()> {
+    pub(crate) async fn send(&self, job: StateMachineJob) -> io::Result<()> {
         self.0.send(job).await.map_err(|_| worker_stopped_error())
     }
 
     /// Sends a job and waits for its result.
     pub(crate) async fn call<T>(
         &self,
-        job: impl FnOnce(oneshot::Sender<io::Result<T>>) -> MachineJob,
+        job: impl FnOnce(oneshot::Sender<io::Result<T>>) -> StateMachineJob,
     ) -> io::Result<T> {
         let (sender, receiver) = oneshot::channel();
         self.send(job(sender)).await?;
@@ -220,7 +220,7 @@ impl MachineHandle {
     /// Reads the state machine after all previously queued jobs.
     pub(crate) async fn read(&self, query: ReadQuery) -> io::Result<AnyResult> {
         let (sender, receiver) = oneshot::channel();
-        self.send(MachineJob::Read(query, sender)).await?;
+        self.send(StateMachineJob::Read(query, sender)).await?;
         receiver.await.map_err(|_| worker_stopped_error())
     }
 }
@@ -232,7 +232,11 @@ fn record_error<T>(fault: &mut Option<String>, result: &io::Result<T>) {
     }
 }
 
-async fn run_worker(executor: Executor, mut worker: MachineWorker, mut queue: mpsc::Receiver<MachineJob>) {
+async fn run_worker(
+    executor: Executor,
+    mut worker: StateMachineWorker,
+    mut queue: mpsc::Receiver<StateMachineJob>,
+) {
     loop {
         let job = if worker.pending_checkpoint.is_some() {
             match queue.try_recv() {
@@ -251,14 +255,14 @@ async fn run_worker(executor: Executor, mut worker: MachineWorker, mut queue: mp
             executor.simulate_delay("machine").await;
             worker.handle_job(job);
         }
-        if worker.step_checkpoint() == StepOutcome::Waiting && is_idle {
+        if worker.step_checkpoint() == CheckpointStepOutcome::Waiting && is_idle {
             executor.sleep(CHECKPOINT_POLL_INTERVAL).await;
         }
     }
 }
 
 /// The state owned by the worker.
-struct MachineWorker {
+struct StateMachineWorker {
     machine: Box<dyn StateMachine>,
     replay: Arc<ReplayBacklog>,
     /// The first error. After it the state no longer matches the log, so nothing more is applied or
@@ -269,12 +273,12 @@ struct MachineWorker {
 }
 
 #[derive(PartialEq, Eq)]
-enum StepOutcome {
+enum CheckpointStepOutcome {
     Done,
     Waiting,
 }
 
-impl MachineWorker {
+impl StateMachineWorker {
     fn check_health(&self) -> io::Result<()> {
         match &self.error {
             None => Ok(()),
@@ -282,13 +286,13 @@ impl MachineWorker {
         }
     }
 
-    fn handle_job(&mut self, job: MachineJob) {
+    fn handle_job(&mut self, job: StateMachineJob) {
         match job {
-            MachineJob::Apply { position, entry_batch, responder } => {
+            StateMachineJob::Apply { position, entry_batch, responder } => {
                 self.apply(position, &entry_batch, responder);
             }
-            MachineJob::Barrier(done) => drop(done.send(self.check_health())),
-            MachineJob::Checkpoint(meta, done) => {
+            StateMachineJob::Barrier(done) => drop(done.send(self.check_health())),
+            StateMachineJob::Checkpoint(meta, done) => {
                 if self.pending_checkpoint.is_some() {
                     return drop(done.send(Err(io::Error::other("a checkpoint is already in progress"))));
                 }
@@ -296,8 +300,8 @@ impl MachineWorker {
                 self.pending_checkpoint = Some(done);
                 self.handle_progress(progress);
             }
-            MachineJob::StateSnapshot(done) => drop(done.send(self.machine.state_snapshot())),
-            MachineJob::Install(state_snapshot, done) => {
+            StateMachineJob::StateSnapshot(done) => drop(done.send(self.machine.state_snapshot())),
+            StateMachineJob::Install(state_snapshot, done) => {
                 let installed =
                     self.check_health().and_then(|()| self.machine.install(state_snapshot.clone()));
                 record_error(&mut self.error, &installed);
@@ -309,8 +313,8 @@ impl MachineWorker {
             }
             // A read of an inconsistent state machine is dropped, so the caller sees that the worker has
             // stopped.
-            MachineJob::Read(..) if !self.machine.is_consistent() => {}
-            MachineJob::Read(query, done) => drop(done.send((query.0)(&mut *self.machine))),
+            StateMachineJob::Read(..) if !self.machine.is_consistent() => {}
+            StateMachineJob::Read(query, done) => drop(done.send((query.0)(&mut *self.machine))),
         }
     }
 
@@ -340,15 +344,15 @@ impl MachineWorker {
     }
 
     /// Runs one step of the checkpoint in progress.
-    fn step_checkpoint(&mut self) -> StepOutcome {
+    fn step_checkpoint(&mut self) -> CheckpointStepOutcome {
         if self.pending_checkpoint.is_none() {
-            return StepOutcome::Done;
+            return CheckpointStepOutcome::Done;
         }
         let progress = self.machine.step_checkpoint();
         let outcome = if matches!(progress, Ok(CheckpointProgress::Waiting)) {
-            StepOutcome::Waiting
+            CheckpointStepOutcome::Waiting
         } else {
-            StepOutcome::Done
+            CheckpointStepOutcome::Done
         };
         self.handle_progress(progress);
         outcome
@@ -376,13 +380,13 @@ mod tests {
 
     /// A state machine whose first checkpoint fails on a full disk.
     #[derive(Default)]
-    struct FailingMachine {
+    struct FailingStateMachine {
         checkpoints: u64,
     }
 
-    impl StateMachine for FailingMachine {
-        fn meta(&self) -> SnapshotMark {
-            SnapshotMark::default()
+    impl StateMachine for FailingStateMachine {
+        fn meta(&self) -> SnapshotMetadata {
+            SnapshotMetadata::default()
         }
         fn apply(
             &mut self,
@@ -392,7 +396,7 @@ mod tests {
         ) -> io::Result<MachineResponse> {
             Ok(MachineResponse::default())
         }
-        fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<CheckpointProgress> {
+        fn checkpoint(&mut self, meta: SnapshotMetadata) -> io::Result<CheckpointProgress> {
             self.checkpoints += 1;
             if self.checkpoints == 1 {
                 return Err(io::ErrorKind::StorageFull.into());
@@ -411,21 +415,21 @@ mod tests {
     fn no_checkpoint_follows_a_failed_one() {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
-            let handle = MachineHandle::start(
+            let handle = StateMachineHandle::start(
                 &Executor::Threads,
                 "unlucky",
-                Box::new(FailingMachine::default()),
+                Box::new(FailingStateMachine::default()),
                 Arc::default(),
             )
             .unwrap();
-            let checkpoint = |done| MachineJob::Checkpoint(SnapshotMark::default(), done);
+            let checkpoint = |done| StateMachineJob::Checkpoint(SnapshotMetadata::default(), done);
             let first = handle.call(checkpoint).await.err().unwrap().to_string();
             let second = handle.call(checkpoint).await.err().unwrap().to_string();
             assert_eq!(first, second);
-            assert!(handle.call(MachineJob::Barrier).await.is_err(), "no further entries are applied");
+            assert!(handle.call(StateMachineJob::Barrier).await.is_err(), "no further entries are applied");
             assert_eq!(
                 downcast_result::<u64, _>(
-                    handle.read(ReadQuery::new(|machine: &mut FailingMachine| machine.checkpoints))
+                    handle.read(ReadQuery::new(|machine: &mut FailingStateMachine| machine.checkpoints))
                 )
                 .await
                 .unwrap(),

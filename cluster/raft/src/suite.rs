@@ -6,7 +6,7 @@ use crate::executor::Executor;
 use crate::log::GroupLog;
 use crate::log_writer::LogWriter;
 use crate::state_machine::{
-    CheckpointProgress, ResponseRecipient, SnapshotMark, StateMachine, StateSnapshot,
+    CheckpointProgress, ResponseRecipient, SnapshotMetadata, StateMachine, StateSnapshot,
 };
 use crate::types::{EntryBatch, GroupId, LogPosition, MachineResponse, RaftTypes};
 use bytes::Bytes;
@@ -20,11 +20,11 @@ use std::sync::Arc;
 
 /// A state machine that stores only its last snapshot.
 #[derive(Default)]
-struct NullMachine(Option<StateSnapshot>);
+struct NoOpStateMachine(Option<StateSnapshot>);
 
-impl StateMachine for NullMachine {
-    fn meta(&self) -> SnapshotMark {
-        SnapshotMark::default()
+impl StateMachine for NoOpStateMachine {
+    fn meta(&self) -> SnapshotMetadata {
+        SnapshotMetadata::default()
     }
     fn apply(
         &mut self,
@@ -34,7 +34,7 @@ impl StateMachine for NullMachine {
     ) -> io::Result<MachineResponse> {
         Ok(MachineResponse::default())
     }
-    fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<CheckpointProgress> {
+    fn checkpoint(&mut self, mark: SnapshotMetadata) -> io::Result<CheckpointProgress> {
         let state_snapshot = StateSnapshot { meta: mark, content: Arc::new(Bytes::new()) };
         self.0 = Some(state_snapshot.clone());
         Ok(CheckpointProgress::Complete(state_snapshot))
@@ -61,7 +61,7 @@ impl StoreBuilder<RaftTypes, GroupLog, StateMachineAdapter, LogWriter> for Fresh
         let (adapter, _handle) = StateMachineAdapter::start(
             &Executor::Threads,
             "machine",
-            Box::new(NullMachine::default()),
+            Box::new(NoOpStateMachine::default()),
             Arc::default(),
         )
         .unwrap();

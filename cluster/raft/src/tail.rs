@@ -10,8 +10,8 @@
 //! gaps. An entry without a position is in the cache.
 
 use crate::codec;
-use crate::peer_logs::PeerLogs;
-use crate::term_starts::TermStarts;
+use crate::peer_logs::PeerLogProgressMap;
+use crate::term_starts::TermStartIndexes;
 use crate::types::{IdleGroup, LeaderId, LogPosition, RaftEntry, Vote};
 use bytes::Bytes;
 use fen_store::wal::{FramePosition, SegmentNumber};
@@ -28,7 +28,7 @@ const CACHE_BYTES_MIN: usize = 1 << 20;
 
 /// The in-memory record of one log entry.
 #[derive(Clone)]
-struct TailEntry {
+struct LogTailEntry {
     term: u64,
     kind: u16,
     timestamp: u64,
@@ -48,11 +48,11 @@ pub(crate) enum EntryContent {
 
 /// The in-memory state of a group's log. See the module documentation.
 #[derive(Default)]
-pub(crate) struct TailState {
+pub(crate) struct LogTailState {
     purged: Option<LogPosition>,
     /// The index of the first record. An empty log may start anywhere after the last purged entry.
     first: u64,
-    records: VecDeque<TailEntry>,
+    records: VecDeque<LogTailEntry>,
     /// Records before this one are not cached.
     first_cached: usize,
     cached_bytes: usize,
@@ -60,9 +60,9 @@ pub(crate) struct TailState {
     committed: Option<LogPosition>,
     retention: Option<Retention>,
     /// The known state of the other replicas' logs.
-    pub(crate) peers: PeerLogs,
+    pub(crate) peers: PeerLogProgressMap,
     /// Term starts of the entries purged here, or by a leader whose snapshot was installed.
-    pub(crate) purged_terms: TermStarts,
+    pub(crate) purged_terms: TermStartIndexes,
 }
 
 /// Entries retained for another consumer after the group no longer needs them.
@@ -77,7 +77,7 @@ struct Retention {
 /// Per-entry overhead on top of its payload, in memory and when the log is read at startup.
 const ENTRY_OVERHEAD_BYTES: u64 = 4 << 10;
 
-impl TailState {
+impl LogTailState {
     /// Evicts durable entries, oldest first, while the cache exceeds `bytes_max` or they are old.
     fn evict_cached_entries(&mut self, bytes_max: usize, now: Instant) {
         while let Some(record) = self.records.get_mut(self.first_cached) {
@@ -99,7 +99,7 @@ impl TailState {
     fn next_index(&self) -> u64 {
         self.first + self.records.len() as u64
     }
-    fn slot_of_index(&self, index: u64) -> Option<usize> {
+    fn tail_offset_of_index(&self, index: u64) -> Option<usize> {
         let slot = usize::try_from(index.checked_sub(self.first)?).ok()?;
         (slot < self.records.len()).then_some(slot)
     }
@@ -126,7 +126,7 @@ impl TailState {
                 ),
             ));
         }
-        let record = TailEntry {
+        let record = LogTailEntry {
             term: log_position.term,
             kind: 0,
             timestamp: 0,
@@ -166,11 +166,11 @@ impl TailState {
     }
 
     /// Returns the term starts up to a committed entry.
-    pub(crate) fn term_starts(&self, committed: LogPosition) -> TermStarts {
+    pub(crate) fn term_starts(&self, committed: LogPosition) -> TermStartIndexes {
         let mut starts = self.purged_terms.clone();
         starts.record_committed(committed);
         // If a snapshot has replaced the log, the entries here may never have been committed.
-        let mut last = self.slot_of_index(committed.index).filter(|_| self.contains(committed));
+        let mut last = self.tail_offset_of_index(committed.index).filter(|_| self.contains(committed));
         while let Some(slot) = last {
             let term = self.records[slot].term;
             let first = self.records.partition_point(|record| record.term < term);
@@ -187,7 +187,7 @@ impl TailState {
     }
 
     /// Records that the other consumer no longer needs the entries up to and including `through`.
-    pub(crate) fn release_through(&mut self, through: u64) {
+    pub(crate) fn release_retention_through(&mut self, through: u64) {
         if let Some(retention) = &mut self.retention {
             retention.from = retention.from.max(through.saturating_add(1));
         }
@@ -202,7 +202,7 @@ impl TailState {
             LogPosition { term: self.records[slot].term, index }
         };
         // If a snapshot has replaced the log, the entries here may never have been committed.
-        let last = self.slot_of_index(up_to.index).filter(|slot| position_at(*slot) == up_to);
+        let last = self.tail_offset_of_index(up_to.index).filter(|slot| position_at(*slot) == up_to);
         let Some(last) = last else { return Some(up_to) };
         let mut bytes = 0;
         let retained = self.records.range(..=last).rev().take_while(|record| {
@@ -211,7 +211,7 @@ impl TailState {
         });
         // The first retained slot must be both needed by the consumer and within the byte budget.
         let fits = last + 1 - retained.count();
-        let needed = match self.slot_of_index(retention.from) {
+        let needed = match self.tail_offset_of_index(retention.from) {
             Some(slot) => slot.min(last + 1),
             None if retention.from > up_to.index => last + 1,
             None => 0,
@@ -233,7 +233,7 @@ impl TailState {
     /// Returns the first committed entry that a leader is missing, based on what it reports about its log. A
     /// leader always has every committed entry; one that does not is running on a stale copy of its disk, or
     /// was elected by a node that was.
-    pub(crate) fn first_missing_on_leader(
+    pub(crate) fn first_entry_missing_on_leader(
         &self,
         leader: LeaderId,
         leader_commit: Option<LogPosition>,
@@ -246,7 +246,7 @@ impl TailState {
         };
         let conflicts = |log_position: &LogPosition| {
             log_position.index <= committed.index
-                && self.slot_of_index(log_position.index).is_some()
+                && self.tail_offset_of_index(log_position.index).is_some()
                 && !self.contains(*log_position)
         };
         // The leader was elected by nodes that had forgotten this term, so it has different entries at the
@@ -268,7 +268,7 @@ impl TailState {
     }
     /// Returns whether the log has an entry with exactly this term and index.
     pub(crate) fn contains(&self, log_position: LogPosition) -> bool {
-        self.slot_of_index(log_position.index)
+        self.tail_offset_of_index(log_position.index)
             .is_some_and(|slot| self.records[slot].term == log_position.term)
     }
     /// Records the group's commit position, as determined locally or reported by the leader.
@@ -284,20 +284,20 @@ impl TailState {
     }
 }
 
-/// A [`TailState`] shared between the log, its readers and the writer thread.
-pub(crate) struct SharedTail {
-    state: Mutex<TailState>,
+/// A [`LogTailState`] shared between the log, its readers and the writer thread.
+pub(crate) struct SharedLogTail {
+    state: Mutex<LogTailState>,
     cache_bytes_max: usize,
 }
 
-impl SharedTail {
-    pub(crate) fn new(state: TailState, cache_bytes_max: usize) -> Self {
+impl SharedLogTail {
+    pub(crate) fn new(state: LogTailState, cache_bytes_max: usize) -> Self {
         Self { state: Mutex::new(state), cache_bytes_max }
     }
 
     /// Locks the state. Poisoning is ignored: a partial update by a panicking thread matters less than the
     /// shutdown that the panic causes.
-    pub(crate) fn lock_state(&self) -> MutexGuard<'_, TailState> {
+    pub(crate) fn lock_state(&self) -> MutexGuard<'_, LogTailState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -309,9 +309,9 @@ impl SharedTail {
                 state.first = entry.log_id.index.max(state.first);
             }
             assert_eq!(entry.log_id.index, state.next_index(), "log entries must be consecutive");
-            let (kind, timestamp, body) = codec::entry_body(entry);
+            let (kind, timestamp, body) = codec::to_stored_entry(entry);
             state.cached_bytes += body.len();
-            state.records.push_back(TailEntry {
+            state.records.push_back(LogTailEntry {
                 term: *entry.log_id.leader_id,
                 kind,
                 timestamp,
@@ -328,7 +328,7 @@ impl SharedTail {
         for (log_position, position) in durable {
             // Ignore an entry that was truncated while it was being written.
             if let Some(slot) = state
-                .slot_of_index(log_position.index)
+                .tail_offset_of_index(log_position.index)
                 .filter(|slot| state.records[*slot].term == log_position.term)
             {
                 state.records[slot].position = Some(*position);
@@ -340,7 +340,7 @@ impl SharedTail {
     /// Returns the last entry at or before `committed` that is on this node's disk.
     pub(crate) fn last_durable_through(&self, committed: LogPosition) -> Option<LogPosition> {
         let state = self.lock_state();
-        let Some(last) = state.slot_of_index(committed.index) else { return Some(committed) };
+        let Some(last) = state.tail_offset_of_index(committed.index) else { return Some(committed) };
         let is_on_disk = |slot: &usize| state.records[*slot].position.is_some();
         let position_at =
             |slot: usize| LogPosition { term: state.records[slot].term, index: state.first + slot as u64 };
@@ -354,7 +354,9 @@ impl SharedTail {
         let (mut contents, mut bytes) = (Vec::new(), 0);
         let mut index = start.max(state.first);
         while index < end.min(state.next_index()) && (contents.is_empty() || bytes < bytes_max) {
-            let Some(record) = state.slot_of_index(index).map(|slot| &state.records[slot]) else { break };
+            let Some(record) = state.tail_offset_of_index(index).map(|slot| &state.records[slot]) else {
+                break;
+            };
             let log_position = LogPosition { term: record.term, index };
             contents.push(match (&record.cached, record.position) {
                 (Some((body, _)), _) => {
@@ -406,8 +408,8 @@ mod tests {
     use crate::types::GroupId;
 
     /// Returns a log with entries 10 to 19 of term 1, 1 KiB each.
-    fn sample_tail_state() -> TailState {
-        let mut state = TailState::default();
+    fn sample_tail_state() -> LogTailState {
+        let mut state = LogTailState::default();
         for index in 10..20 {
             let position = FramePosition { segment: SegmentNumber::FIRST, offset: 0, length: 1 << 10 };
             state.recover_entry(LogPosition { term: 1, index }, position).unwrap();
@@ -425,7 +427,7 @@ mod tests {
         }
         (state.first_cached, state.cached_bytes) = (0, 10 * body.len());
         let position = state.records[7].position.take();
-        let cached_after = |state: &mut TailState, mib_max: usize, now| {
+        let cached_after = |state: &mut LogTailState, mib_max: usize, now| {
             state.evict_cached_entries(mib_max << 20, second(now));
             state.records.iter().filter(|record| record.cached.is_some()).count()
         };
@@ -455,20 +457,24 @@ mod tests {
             let starts: Vec<LogPosition> = leader.term_starts(at(4, 55)).positions().collect();
             assert_eq!(starts, [at(1, 10), at(2, elected_at), at(4, 50)]);
             assert_eq!(
-                replica.first_missing_on_leader(LeaderId { term: 4, voted_for: 3 }, Some(at(4, 55)), starts),
+                replica.first_entry_missing_on_leader(
+                    LeaderId { term: 4, voted_for: 3 },
+                    Some(at(4, 55)),
+                    starts
+                ),
                 missing
             );
         }
     }
 
     #[test]
-    fn second_leader_of_a_term_misses_committed_entries() {
+    fn second_leader_in_one_term_is_detected_as_missing_committed_entries() {
         let at = |term, index| LogPosition { term, index };
         let mut state = sample_tail_state();
         state.set_vote(Vote::new(1, 1));
         state.set_committed(Some(at(1, 15)));
-        let missing = |state: &TailState, term, voted_for| {
-            state.first_missing_on_leader(LeaderId { term, voted_for }, None, [])
+        let missing = |state: &LogTailState, term, voted_for| {
+            state.first_entry_missing_on_leader(LeaderId { term, voted_for }, None, [])
         };
         assert_eq!((missing(&state, 1, 1), missing(&state, 1, 2)), (None, Some(at(1, 15))));
         state.set_vote(Vote::new(2, 1));
@@ -481,8 +487,8 @@ mod tests {
         let mut state = sample_tail_state();
         state.set_vote(Vote::new(1, 1));
         state.set_committed(Some(at(1, 15)));
-        let missing = |state: &TailState, leader_commit, log: [Option<LogPosition>; 2]| {
-            state.first_missing_on_leader(
+        let missing = |state: &LogTailState, leader_commit, log: [Option<LogPosition>; 2]| {
+            state.first_entry_missing_on_leader(
                 LeaderId { term: 2, voted_for: 3 },
                 leader_commit,
                 log.into_iter().flatten(),
@@ -533,9 +539,10 @@ mod tests {
     #[test]
     fn committed_but_unflushed_entries_are_not_durable() {
         let at = |index| LogPosition { term: 1, index };
-        let tail = SharedTail::new(sample_tail_state(), 1 << 20);
-        let entry =
-            |index| codec::entry_from(at(index).log_id(), codec::kind::BLANK, 0, Bytes::new()).unwrap();
+        let tail = SharedLogTail::new(sample_tail_state(), 1 << 20);
+        let entry = |index| {
+            codec::from_stored_entry(at(index).log_id(), codec::kind::BLANK, 0, Bytes::new()).unwrap()
+        };
         tail.append(&[entry(20), entry(21)]);
         let durable = |index| tail.last_durable_through(at(index)).map(|log_position| log_position.index);
         assert_eq!([15, 19, 20, 21].map(durable), [15, 19, 19, 19].map(Some));
@@ -555,7 +562,7 @@ mod tests {
         for (through, expected) in
             [(9, None), (12, Some(at(12))), (11, Some(at(12))), (15, Some(at(15))), (40, Some(at(15)))]
         {
-            state.release_through(through);
+            state.release_retention_through(through);
             assert_eq!(state.purgeable_through(at(15)), expected, "through {through}");
         }
         state.enable_retention(10 << 10);

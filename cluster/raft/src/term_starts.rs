@@ -16,9 +16,9 @@ const TERMS_MAX: usize = 200;
 
 /// The earliest known committed index of each term.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct TermStarts(BTreeMap<u64, u64>);
+pub(crate) struct TermStartIndexes(BTreeMap<u64, u64>);
 
-impl TermStarts {
+impl TermStartIndexes {
     /// Records a committed entry.
     pub(crate) fn record_committed(&mut self, position: LogPosition) {
         let index = self.0.entry(position.term).or_insert(position.index);
@@ -54,7 +54,7 @@ impl TermStarts {
     }
 }
 
-impl Extend<LogPosition> for TermStarts {
+impl Extend<LogPosition> for TermStartIndexes {
     fn extend<I: IntoIterator<Item = LogPosition>>(&mut self, positions: I) {
         positions.into_iter().for_each(|position| self.record_committed(position));
     }
@@ -65,18 +65,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn latest_term_starts_fit_in_a_marker_and_round_trip() {
-        let mut starts = TermStarts::default();
+    fn latest_term_start_indexes_fit_in_one_log_record_and_round_trip() {
+        let mut starts = TermStartIndexes::default();
         starts.extend((1..=1_000).map(|index| LogPosition { term: index / 4, index }));
         assert_eq!(starts.positions().next(), Some(LogPosition { term: 51, index: 204 }));
         let mut writer = BytesWriter::default();
         starts.write(&mut writer);
         let bytes = writer.finish();
         assert!(
-            bytes.len() + 17 <= fen_store::wal::KEEP_BYTES_MAX,
+            bytes.len() + 17 <= fen_store::wal::CONTROL_BLOB_BYTES_MAX,
             "must fit in a marker together with a vote"
         );
-        assert_eq!(TermStarts::read(&mut BytesReader(bytes.into())).unwrap(), starts);
-        assert_eq!(TermStarts::read(&mut BytesReader(bytes::Bytes::new())).unwrap(), TermStarts::default());
+        assert_eq!(TermStartIndexes::read(&mut BytesReader(bytes.into())).unwrap(), starts);
+        assert_eq!(
+            TermStartIndexes::read(&mut BytesReader(bytes::Bytes::new())).unwrap(),
+            TermStartIndexes::default()
+        );
     }
 }

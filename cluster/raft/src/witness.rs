@@ -1,16 +1,16 @@
 //! Checks that this node's logs reach as far as its peers have observed, and reports what it has observed of
 //! theirs.
 
-use crate::tail::SharedTail;
+use crate::tail::SharedLogTail;
 use crate::types::{GroupId, LogPosition};
-use fen_net::{NodeId, ObservedLog};
+use fen_net::{NodeId, ObservedLogState};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A view of all groups' logs on this node, used to detect stale disk copies. Cheap to clone.
 #[derive(Clone)]
 pub struct LogWitness {
-    groups: Arc<Mutex<HashMap<GroupId, Arc<SharedTail>>>>,
+    groups: Arc<Mutex<HashMap<GroupId, Arc<SharedLogTail>>>>,
 }
 
 impl std::fmt::Debug for LogWitness {
@@ -20,29 +20,29 @@ impl std::fmt::Debug for LogWitness {
 }
 
 impl LogWitness {
-    pub(crate) fn new(groups: Arc<Mutex<HashMap<GroupId, Arc<SharedTail>>>>) -> Self {
+    pub(crate) fn new(groups: Arc<Mutex<HashMap<GroupId, Arc<SharedLogTail>>>>) -> Self {
         Self { groups }
     }
 
     /// Returns the positions that a peer's logs are known to have reached.
-    pub fn observed_logs(&self, peer: NodeId) -> Vec<ObservedLog> {
+    pub fn observed_logs(&self, peer: NodeId) -> Vec<ObservedLogState> {
         let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
         let observed = groups.iter().filter_map(|(group, tail)| {
             let log = tail.lock_state().peers.get(peer.0)?;
-            Some(ObservedLog {
+            Some(ObservedLogState {
                 group: group.0,
                 term: log.position.term,
                 index: log.position.index,
                 voted_term: log.voted_term,
             })
         });
-        let mut observed: Vec<ObservedLog> = observed.collect();
+        let mut observed: Vec<ObservedLogState> = observed.collect();
         observed.sort_unstable_by_key(|log| log.group);
         observed
     }
 
     /// Describes what a peer has observed in this node's log that is now missing, if anything.
-    pub fn describe_missing(&self, observed: &ObservedLog) -> Option<String> {
+    pub fn describe_missing_log_state(&self, observed: &ObservedLogState) -> Option<String> {
         let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
         let tail = groups.get(&GroupId(observed.group));
         let (last, voted_term) = tail.map_or((None, 0), |tail| {
@@ -68,7 +68,7 @@ impl LogWitness {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tail::TailState;
+    use crate::tail::LogTailState;
     use crate::types::Vote;
     use fen_store::wal::{FramePosition, SegmentNumber};
 
@@ -77,17 +77,17 @@ mod tests {
     }
 
     /// Returns a log with entries 1 to 9 of term 2, on a node that has voted in term 2.
-    fn sample_tail() -> SharedTail {
-        let mut state = TailState::default();
+    fn sample_tail() -> SharedLogTail {
+        let mut state = LogTailState::default();
         let position = FramePosition { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
         for index in 1..10 {
             state.recover_entry(log_position(2, index), position).unwrap();
         }
         state.set_vote(Vote::new(2, 1));
-        SharedTail::new(state, 1)
+        SharedLogTail::new(state, 1)
     }
 
-    fn test_witness(tail: SharedTail) -> LogWitness {
+    fn test_witness(tail: SharedLogTail) -> LogWitness {
         LogWitness::new(Arc::new(Mutex::new(HashMap::from([(GroupId(1), Arc::new(tail))]))))
     }
 
@@ -113,7 +113,7 @@ mod tests {
     fn log_shorter_than_a_peer_observed_is_stale() {
         let witness = test_witness(sample_tail());
         let missing = |group, term, index, voted| {
-            witness.describe_missing(&ObservedLog { group, term, index, voted_term: voted })
+            witness.describe_missing_log_state(&ObservedLogState { group, term, index, voted_term: voted })
         };
         assert_eq!(missing(1, 2, 9, 2), None);
         assert_eq!(missing(1, 1, 40, 0), None, "uncommitted entries of an earlier term were overwritten");

@@ -8,7 +8,7 @@ use fen_net::{ClusterId, LinkPool, ListenerHandle, NodeId, PeerListener, Securit
 use fen_raft::{
     CheckpointProgress, EntryBatch, Executor, ForwardHandler, ForwardHandlerError, GroupContext, GroupError,
     GroupId, GroupRegistry, LogPosition, LogWriter, MachineResponse, Members, Peer, RaftTiming,
-    ReplicationGroup, ResponseRecipient, SnapshotInbox, SnapshotMark, StateMachine, StateSnapshot,
+    ReplicationGroup, ResponseRecipient, SnapshotInbox, SnapshotMetadata, StateMachine, StateSnapshot,
 };
 use fen_store::disk::MemoryDisk;
 use fen_store::wal::WalOptions;
@@ -29,19 +29,19 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 const TIMING: RaftTiming = RaftTiming { heartbeat_ms: 100, election_ms_min: 1_000, election_ms_max: 1_500 };
 
 /// Waits before a condition is checked again, without taking the CPU from the nodes.
-async fn pause() {
+async fn sleep_before_next_poll() {
     tokio::time::sleep(Duration::from_millis(2)).await;
 }
 
 /// A state machine that counts entry batches and hashes their bytes. Its snapshot is kept in a stand-in for
 /// the node's disk.
-struct HashingMachine {
+struct HashingStateMachine {
     count: u64,
     hash: u64,
     stored_snapshot: Arc<Mutex<Option<StateSnapshot>>>,
 }
 
-impl HashingMachine {
+impl HashingStateMachine {
     fn open(stored_snapshot: &Arc<Mutex<Option<StateSnapshot>>>) -> Self {
         let mut machine = Self { count: 0, hash: 0, stored_snapshot: stored_snapshot.clone() };
         if let Some(state_snapshot) = machine.state_snapshot().unwrap() {
@@ -57,8 +57,8 @@ impl HashingMachine {
     }
 }
 
-impl StateMachine for HashingMachine {
-    fn meta(&self) -> SnapshotMark {
+impl StateMachine for HashingStateMachine {
+    fn meta(&self) -> SnapshotMetadata {
         self.stored_snapshot
             .lock()
             .unwrap()
@@ -78,7 +78,7 @@ impl StateMachine for HashingMachine {
         }
         Ok(MachineResponse(Bytes::copy_from_slice(&self.count.to_le_bytes())))
     }
-    fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<CheckpointProgress> {
+    fn checkpoint(&mut self, mark: SnapshotMetadata) -> io::Result<CheckpointProgress> {
         let bytes: Vec<u8> = [self.count.to_le_bytes(), self.hash.to_le_bytes()].concat();
         let state_snapshot = StateSnapshot { meta: mark, content: Arc::new(Bytes::from(bytes)) };
         *self.stored_snapshot.lock().unwrap() = Some(state_snapshot.clone());
@@ -113,7 +113,7 @@ struct Node {
     stored_snapshot: Arc<Mutex<Option<StateSnapshot>>>,
     /// Whether the log is retained for archiving.
     is_archived: bool,
-    running: Option<(ReplicationGroup<HashingMachine>, ListenerHandle, LogWriter)>,
+    running: Option<(ReplicationGroup<HashingStateMachine>, ListenerHandle, LogWriter)>,
 }
 
 impl Node {
@@ -148,9 +148,10 @@ impl Node {
             replay_bytes_max,
             retained_entries,
         };
-        let group = ReplicationGroup::start(&context, GROUP, HashingMachine::open(&self.stored_snapshot))
-            .await
-            .unwrap();
+        let group =
+            ReplicationGroup::start(&context, GROUP, HashingStateMachine::open(&self.stored_snapshot))
+                .await
+                .unwrap();
         groups.add(group.clone());
         let address = self.address.parse().unwrap();
         // The previous listener closes its socket only when its task ends.
@@ -160,7 +161,7 @@ impl Node {
                 Ok(listener) => break listener,
                 Err(error) => assert!(Instant::now() < deadline, "{error}"),
             }
-            pause().await;
+            sleep_before_next_poll().await;
         };
         let stop = listener.serve(Arc::new(groups)).unwrap();
         self.running = Some((group, stop, log_writer));
@@ -172,7 +173,7 @@ impl Node {
         group.stop().await;
     }
 
-    fn group(&self) -> &ReplicationGroup<HashingMachine> {
+    fn group(&self) -> &ReplicationGroup<HashingStateMachine> {
         &self.running.as_ref().unwrap().0
     }
 
@@ -198,7 +199,7 @@ async fn propose(nodes: &[Node], body: &[u8]) -> u64 {
                 let entry_batch = EntryBatch { timestamp: 1, body: Bytes::copy_from_slice(body) };
                 match node.group().propose(entry_batch).await {
                     Ok(response) => return u64::from_le_bytes(response.0[..].try_into().unwrap()),
-                    Err(GroupError::NotLeader { .. }) => pause().await,
+                    Err(GroupError::NotLeader { .. }) => sleep_before_next_poll().await,
                     Err(error) => panic!("{error}"),
                 }
             }
@@ -222,7 +223,7 @@ async fn assert_converged(nodes: &[Node], count: u64) {
     for node in running(nodes) {
         let catch_up = async {
             while node.state().await.0 < count {
-                pause().await;
+                sleep_before_next_poll().await;
             }
         };
         tokio::time::timeout(TIMEOUT, catch_up).await.unwrap();
@@ -283,7 +284,7 @@ async fn new_replica_installs_snapshot_and_becomes_voter() {
     }
     nodes[0].group().trigger_snapshot().await.unwrap();
     while nodes[0].stored_snapshot.lock().unwrap().is_none() {
-        pause().await;
+        sleep_before_next_poll().await;
     }
     propose(&nodes, b"after the snapshot").await;
     for id in [2, 3] {
@@ -316,7 +317,7 @@ async fn wait_until_idle(nodes: &[Node]) -> usize {
             {
                 return leader;
             }
-            pause().await;
+            sleep_before_next_poll().await;
         }
     };
     tokio::time::timeout(TIMEOUT, poll).await.unwrap()
@@ -400,7 +401,7 @@ async fn replica_halts_and_keeps_entries_missing_on_its_leader() {
         nodes[0].start().await;
         let stopping = async {
             while nodes[0].group().status().stopped.is_none() {
-                pause().await;
+                sleep_before_next_poll().await;
             }
         };
         tokio::time::timeout(TIMEOUT, stopping).await.unwrap();
@@ -413,7 +414,7 @@ async fn replica_halts_and_keeps_entries_missing_on_its_leader() {
 async fn wait_for_log_start(node: &Node, first: u64) {
     let poll = async {
         while node.group().first_log_index() != first {
-            pause().await;
+            sleep_before_next_poll().await;
         }
     };
     tokio::time::timeout(TIMEOUT, poll).await.unwrap();

@@ -1,7 +1,7 @@
 //! Determines what an account agreement command affects: its operation, its currency, and the amount that it
 //! moves now or later.
 
-use super::facts::CommandFacts;
+use super::facts::AuthorisationFacts;
 use fen_access::Operation;
 use fen_access::check::EventAttributes;
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
@@ -35,7 +35,7 @@ pub(super) fn receivable_amount(action: &AgreementAction) -> Option<Amount> {
 
 /// Returns the currency of an agreement. For the assignment of part of a receivable, the currency may come from
 /// any of the accounts involved, because the debtor may be omitted and the holders may be on another shard.
-pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn CommandFacts) -> u32 {
+pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn AuthorisationFacts) -> u32 {
     let account_ledger = facts.ledger_of(order.account_id).get();
     let assignment = order.act.receivable().and_then(|receivable| receivable.act.assignment());
     let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);
@@ -51,7 +51,7 @@ pub(super) fn product_of_agreement(action: &AgreementAction) -> Option<u128> {
 
 /// Returns the loan that a receivable turns into if its debtor does not pay the part held by the bank.
 /// Confirming the receivable approves that loan.
-pub(super) fn contingent_loan(action: &AgreementAction, ledger: u32) -> Option<EventAttributes> {
+pub(super) fn loan_if_receivable_unpaid(action: &AgreementAction, ledger: u32) -> Option<EventAttributes> {
     let AgreementAction::Receivable(order) = action else { return None };
     let ReceivableAction::Confirm { amount, late, .. } = &order.act else { return None };
     let touched = EventAttributes {
@@ -64,7 +64,7 @@ pub(super) fn contingent_loan(action: &AgreementAction, ledger: u32) -> Option<E
 }
 
 /// Returns the product of the loan whose collection case a command changes, or zero.
-pub(super) fn product_of_collection_case(order: &AgreementOrder, facts: &dyn CommandFacts) -> u128 {
+pub(super) fn product_of_collection_case(order: &AgreementOrder, facts: &dyn AuthorisationFacts) -> u128 {
     let AgreementAction::Collections(case) = &order.act else { return 0 };
     facts.product_of_loan(case.loan_id)
 }

@@ -1,18 +1,18 @@
 //! Checks each event of a command against a principal's permissions, scopes and limits.
 
 use super::agreements::{
-    agreement_operation, contingent_loan, future_transfer_operation_and_payee, ledger_of_agreement,
+    agreement_operation, future_transfer_operation_and_payee, ledger_of_agreement, loan_if_receivable_unpaid,
     moves_money_to_other_customer, product_of_agreement, product_of_collection_case, receivable_amount,
 };
-use super::facts::CommandFacts;
+use super::facts::AuthorisationFacts;
 use super::moved::{
-    EarlierReservations, amount_of_loan_event, amounts_moved_by_chain_end, legacy_transfer_amount,
+    SameCommandReservations, amount_of_loan_event, amounts_moved_by_chain_end, legacy_transfer_amount,
     opening_balance,
 };
 use super::moved_sums::MovedAmountTotals;
 use super::{classify_loan_event, held_funds, iter_packed_records, operation_for_record_kind};
 use fen_access::check::{
-    ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable, combine_results,
+    ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable, combine_authorization_results,
 };
 use fen_access::day_sums::DailyTotalKind;
 use fen_access::{AccessDenial, Operation, Principal};
@@ -26,7 +26,7 @@ use fen_book::{
 };
 
 /// Returns whether an account can be overdrawn without limit.
-fn has_no_limit(account: &Account) -> bool {
+fn allows_unlimited_overdraft(account: &Account) -> bool {
     !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
 }
 
@@ -36,13 +36,13 @@ pub(crate) struct CommandAuthoriser<'a> {
     pub(crate) holders: &'a PermissionTable,
     pub(crate) principal: Option<&'a Principal>,
     pub(crate) approval: ApprovalRole,
-    pub(crate) facts: &'a dyn CommandFacts,
+    pub(crate) facts: &'a dyn AuthorisationFacts,
     /// The behaviour version that selects the rules.
     pub(crate) behaviour: Behaviour,
 }
 
 impl<'a> CommandAuthoriser<'a> {
-    fn uses_current_rules(&self) -> bool {
+    fn checks_all_money_movements(&self) -> bool {
         self.behaviour.authorises_all_money_movements()
     }
 
@@ -54,11 +54,11 @@ impl<'a> CommandAuthoriser<'a> {
         self.holders.authorize(self.principal, self.approval, operation, events)
     }
 
-    fn new_moved_sums(&self, kind: DailyTotalKind) -> MovedAmountTotals<'a> {
+    fn new_moved_amount_totals(&self, kind: DailyTotalKind) -> MovedAmountTotals<'a> {
         let has_daily_limit = |principal: &&Principal| {
             self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit)
         };
-        let principal = self.principal.filter(has_daily_limit).filter(|_| self.uses_current_rules());
+        let principal = self.principal.filter(has_daily_limit).filter(|_| self.checks_all_money_movements());
         MovedAmountTotals::new(self.facts, principal, kind)
     }
 
@@ -73,14 +73,15 @@ impl<'a> CommandAuthoriser<'a> {
                     ..EventAttributes::default()
                 };
                 self.authorise(operation, iter_packed_records::<Account>(bytes).map(in_ledger))?;
-                let unlimited = iter_packed_records::<Account>(bytes)
-                    .filter(|account| self.uses_current_rules() && has_no_limit(account));
+                let unlimited = iter_packed_records::<Account>(bytes).filter(|account| {
+                    self.checks_all_money_movements() && allows_unlimited_overdraft(account)
+                });
                 self.authorise_limit_changes(unlimited.map(in_ledger))
             }
             kind::OPEN_ACCOUNTS => self.authorise_account_openings(bytes),
             kind::SET_LIMITS => {
                 let touched = |change: LimitChange| EventAttributes {
-                    ledger: if self.uses_current_rules() {
+                    ledger: if self.checks_all_money_movements() {
                         self.facts.ledger_of(change.account_id).get()
                     } else {
                         0
@@ -91,9 +92,11 @@ impl<'a> CommandAuthoriser<'a> {
                 self.authorise(operation, iter_packed_records::<LimitChange>(bytes).map(touched))
             }
             kind::END_CHAINS => {
-                let mut sums = self.new_moved_sums(DailyTotalKind::Paid);
+                let mut sums = self.new_moved_amount_totals(DailyTotalKind::Paid);
                 let mut touched = Vec::new();
-                for end in iter_packed_records::<ChainEnd>(bytes).filter(|_| self.uses_current_rules()) {
+                for end in
+                    iter_packed_records::<ChainEnd>(bytes).filter(|_| self.checks_all_money_movements())
+                {
                     let members = amounts_moved_by_chain_end(&end, self.facts);
                     let count = members.len();
                     for (index, member) in (1..).zip(members) {
@@ -122,7 +125,7 @@ impl<'a> CommandAuthoriser<'a> {
             amount,
             ..EventAttributes::default()
         };
-        if !self.uses_current_rules() {
+        if !self.checks_all_money_movements() {
             let all = openings().map(|opening| touched_by(&opening, opening_balance(&opening)));
             self.authorise(Operation::CreateAccounts, all)?;
             let limited = openings().filter(|opening| !opening.limit.is_zero());
@@ -133,19 +136,20 @@ impl<'a> CommandAuthoriser<'a> {
         self.authorise(Operation::CreateAccounts, openings().map(|opening| touched_by(&opening, 0)))?;
         if openings().any(|opening| opening.has_balance()) {
             // An opening balance counts as a payment from its contra account.
-            let mut sums = self.new_moved_sums(DailyTotalKind::Paid);
+            let mut sums = self.new_moved_amount_totals(DailyTotalKind::Paid);
             let paid = openings().map(|opening| {
                 let is_linked = opening.account.flags.contains(AccountFlags::LINKED);
                 sums.add_event_amount(opening.account.ledger.get(), opening_balance(&opening), is_linked)
             });
             self.authorise(Operation::CreateTransfers, paid)?;
         }
-        let limited = openings().filter(|opening| !opening.limit.is_zero() || has_no_limit(&opening.account));
+        let limited = openings()
+            .filter(|opening| !opening.limit.is_zero() || allows_unlimited_overdraft(&opening.account));
         self.authorise_limit_changes(limited.map(|opening| touched_by(&opening, opening.limit.get())))
     }
 
     fn authorise_transfers(&self, operation: Operation, bytes: &[u8]) -> Result<(), AccessDenial> {
-        if !self.uses_current_rules() {
+        if !self.checks_all_money_movements() {
             let touched = |event: Transfer| EventAttributes {
                 ledger: event.ledger.get(),
                 amount: legacy_transfer_amount(&event),
@@ -154,17 +158,17 @@ impl<'a> CommandAuthoriser<'a> {
             return self.authorise(operation, iter_packed_records::<Transfer>(bytes).map(touched));
         }
         let (mut sums, mut earlier) =
-            (self.new_moved_sums(DailyTotalKind::Paid), EarlierReservations::default());
+            (self.new_moved_amount_totals(DailyTotalKind::Paid), SameCommandReservations::default());
         let touched = |event: Transfer| {
             let moved = earlier.track_moved_amount(&event, self.facts);
             sums.add_transfer_amount(&moved, event.flags.contains(TransferFlags::LINKED))
         };
         let payments = self.authorise(operation, iter_packed_records::<Transfer>(bytes).map(touched));
-        combine_results([self.authorise_vouchers(bytes), payments].into_iter())?;
+        combine_authorization_results([self.authorise_vouchers(bytes), payments].into_iter())?;
         self.check_held_funds(operation, || {
             held_funds::find_account_losing_held_funds(
                 || iter_packed_records::<Transfer>(bytes),
-                |account| self.facts.unheld_funds(account),
+                |account| self.facts.funds_free_of_holds(account),
             )
         })
     }
@@ -199,12 +203,14 @@ impl<'a> CommandAuthoriser<'a> {
 
     /// Checks that the principal may submit all these loan events.
     pub(crate) fn check_loan_events(&self, events: &[LoanOrder]) -> Result<(), AccessDenial> {
-        if !self.uses_current_rules() {
+        if !self.checks_all_money_movements() {
             return self.check_loan_events_legacy(events);
         }
-        let (mut paid, mut lent) =
-            (self.new_moved_sums(DailyTotalKind::Paid), self.new_moved_sums(DailyTotalKind::Lent));
-        combine_results(events.iter().map(|order| {
+        let (mut paid, mut lent) = (
+            self.new_moved_amount_totals(DailyTotalKind::Paid),
+            self.new_moved_amount_totals(DailyTotalKind::Lent),
+        );
+        combine_authorization_results(events.iter().map(|order| {
             let (operation, product_id, _) = classify_loan_event(&order.act);
             let sums = if DailyTotalKind::for_operation(operation) == DailyTotalKind::Lent {
                 &mut lent
@@ -222,14 +228,16 @@ impl<'a> CommandAuthoriser<'a> {
             self.authorise(operation, touched)
         }))?;
         self.check_held_funds(Operation::Reverse, || {
-            let debits = events.iter().filter_map(|order| self.facts.reversed_payout(order));
-            held_funds::first_account_short_of_funds(debits, |account| self.facts.unheld_funds(account))
+            let debits = events.iter().filter_map(|order| self.facts.debit_of_payout_reversal(order));
+            held_funds::first_account_short_of_funds(debits, |account| {
+                self.facts.funds_free_of_holds(account)
+            })
         })
     }
 
     /// Applies the original rules, in which repayments and reversals count as zero.
     fn check_loan_events_legacy(&self, events: &[LoanOrder]) -> Result<(), AccessDenial> {
-        combine_results(events.iter().map(|order| {
+        combine_authorization_results(events.iter().map(|order| {
             let (operation, product_id, amount) = classify_loan_event(&order.act);
             let counts = !matches!(
                 operation,
@@ -254,14 +262,17 @@ impl<'a> CommandAuthoriser<'a> {
 
     /// Checks that the principal may submit all these account agreements.
     pub(crate) fn authorise_agreements(&self, events: &[AgreementOrder]) -> Result<(), AccessDenial> {
-        let mut sums = (self.new_moved_sums(DailyTotalKind::Paid), self.new_moved_sums(DailyTotalKind::Lent));
-        combine_results(events.iter().map(|order| {
+        let mut sums = (
+            self.new_moved_amount_totals(DailyTotalKind::Paid),
+            self.new_moved_amount_totals(DailyTotalKind::Lent),
+        );
+        combine_authorization_results(events.iter().map(|order| {
             let mut operation = agreement_operation(&order.act);
-            if !self.uses_current_rules() {
+            if !self.checks_all_money_movements() {
                 let amount = receivable_amount(&order.act).map(Amount::get);
                 let amount = amount.map(|amount| EventAttributes { amount, ..EventAttributes::default() });
                 self.authorise(operation, amount.into_iter())?;
-                return contingent_loan(&order.act, 0)
+                return loan_if_receivable_unpaid(&order.act, 0)
                     .map_or(Ok(()), |touched| self.authorise(Operation::OpenLine, std::iter::once(touched)));
             }
             if let AgreementAction::SetCustomer(record) = &order.act
@@ -288,7 +299,7 @@ impl<'a> CommandAuthoriser<'a> {
             self.authorise(operation, std::iter::once(touched))?;
             if let AgreementAction::SetCustomer(record) = &order.act {
                 // A customer's status applies to all currencies, but each limit applies to one.
-                let limits = self.facts.limits_changed(order.account_id, record).into_iter();
+                let limits = self.facts.currencies_of_changed_limits(order.account_id, record).into_iter();
                 let limits = limits
                     .map(|ledger| EventAttributes { ledger: ledger.get(), ..EventAttributes::default() });
                 self.authorise(operation, limits)?;
@@ -304,7 +315,7 @@ impl<'a> CommandAuthoriser<'a> {
                 };
                 self.authorise(operation, std::iter::once(unbounded))?;
             }
-            contingent_loan(&order.act, ledger)
+            loan_if_receivable_unpaid(&order.act, ledger)
                 .map_or(Ok(()), |touched| self.authorise(Operation::OpenLine, std::iter::once(touched)))
         }))
     }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) type LedgerAndProduct = (u32, ProductId);
 
 /// Details of a command's subjects that only the ledger knows. A gateway knows few of them.
-pub(crate) trait CommandFacts {
+pub(crate) trait AuthorisationFacts {
     /// Returns the currency and product of a loan event, from the event itself or from its loan.
     fn loan_ledger_and_product(&self, order: &LoanOrder, product_id: ProductId) -> LedgerAndProduct;
 
@@ -42,12 +42,12 @@ pub(crate) trait CommandFacts {
     }
 
     /// Returns the total per currency of all reservations created in the same chain as `pending`.
-    fn reserved_with(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
+    fn linked_reservation_totals(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
         vec![self.reservation(pending)]
     }
 
     /// Returns the currencies of a customer's current and new limits, if the limits would change.
-    fn limits_changed(&self, _account: AccountId, _record: &CustomerRecord) -> Vec<LedgerCode> {
+    fn currencies_of_changed_limits(&self, _account: AccountId, _record: &CustomerRecord) -> Vec<LedgerCode> {
         Vec::new()
     }
 
@@ -63,17 +63,17 @@ pub(crate) trait CommandFacts {
     }
 
     /// Returns how much can be debited from an account without taking held funds, or `None` if it has no holds.
-    fn unheld_funds(&self, _account: AccountId) -> Option<u128> {
+    fn funds_free_of_holds(&self, _account: AccountId) -> Option<u128> {
         None
     }
 
     /// Returns the account and amount that a loan event debits by reversing a payment to the borrower.
-    fn reversed_payout(&self, _order: &LoanOrder) -> Option<(AccountId, Amount)> {
+    fn debit_of_payout_reversal(&self, _order: &LoanOrder) -> Option<(AccountId, Amount)> {
         None
     }
 
     /// Returns the amount that a user has moved today.
-    fn moved_today(&self, _principal: &Principal, _ledger: u32, _kind: DailyTotalKind) -> u128 {
+    fn daily_limit_usage(&self, _principal: &Principal, _ledger: u32, _kind: DailyTotalKind) -> u128 {
         0
     }
 }
@@ -81,7 +81,7 @@ pub(crate) trait CommandFacts {
 /// The details of a loan event that only the ledger knows, as a shard reports them to a gateway. Numbers that
 /// can be large are encoded as strings.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct OrderDetails {
+pub(crate) struct LoanEventDetails {
     /// Zero if this shard does not hold the loan.
     pub(crate) ledger: u32,
     pub(crate) product: String,
@@ -98,11 +98,14 @@ pub(crate) struct ReservationDetails {
 
 impl ReservationDetails {
     /// Looks up a reservation, or returns `None` if it is not open in this ledger.
-    pub(crate) fn look_up_open(pending: TransferId, facts: &dyn CommandFacts) -> Option<Self> {
+    pub(crate) fn look_up_open_reservation(
+        pending: TransferId,
+        facts: &dyn AuthorisationFacts,
+    ) -> Option<Self> {
         let to_wire = |(ledger, amount): (LedgerCode, Amount)| (ledger.get(), amount.to_string());
         let alone =
             Some(facts.reservation(pending)).filter(|(ledger, _)| *ledger != LedgerCode::default())?;
-        let in_chain = facts.reserved_with(pending).into_iter().map(to_wire).collect();
+        let in_chain = facts.linked_reservation_totals(pending).into_iter().map(to_wire).collect();
         Some(Self { alone: to_wire(alone), in_chain })
     }
 
@@ -110,11 +113,11 @@ impl ReservationDetails {
         (LedgerCode::new(*ledger), amount.parse().map_or(Amount::ZERO, Amount::new))
     }
 
-    pub(crate) fn amount_without_chain(&self) -> (LedgerCode, Amount) {
+    pub(crate) fn own_reserved_amount(&self) -> (LedgerCode, Amount) {
         Self::from_wire(&self.alone)
     }
 
-    pub(crate) fn chain_amounts(&self) -> Vec<(LedgerCode, Amount)> {
+    pub(crate) fn linked_reservation_amounts(&self) -> Vec<(LedgerCode, Amount)> {
         self.in_chain.iter().map(Self::from_wire).collect()
     }
 }

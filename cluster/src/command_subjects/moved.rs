@@ -6,7 +6,7 @@
 //! fewer rules.
 
 use super::agreements::{agreement_operation, ledger_of_agreement};
-use super::facts::CommandFacts;
+use super::facts::AuthorisationFacts;
 use super::{classify_loan_event, iter_packed_records};
 use fen_access::day_sums::DailyTotalKind;
 use fen_book::agreement::command::AgreementOrder;
@@ -23,7 +23,7 @@ const POST_OR_VOID: TransferFlags =
 pub(crate) type MovedAmount = (u32, DailyTotalKind, u128);
 
 /// The amount that a transfer moves.
-pub(super) struct MovedByTransfer {
+pub(super) struct TransferMovedAmount {
     pub(super) ledger: LedgerCode,
     pub(super) amount: u128,
     pub(super) kind: DailyTotalKind,
@@ -37,22 +37,22 @@ pub(super) struct MovedByTransfer {
 
 /// Reservations created by earlier events of the same command, which are not yet in any book.
 #[derive(Default)]
-pub(super) struct EarlierReservations(BTreeMap<TransferId, (LedgerCode, Amount)>);
+pub(super) struct SameCommandReservations(BTreeMap<TransferId, (LedgerCode, Amount)>);
 
-impl EarlierReservations {
+impl SameCommandReservations {
     /// Returns the amount that the next transfer moves. A post moves its specified amount or the entire
     /// reservation; a void moves nothing.
     pub(super) fn track_moved_amount(
         &mut self,
         transfer: &Transfer,
-        facts: &dyn CommandFacts,
-    ) -> MovedByTransfer {
+        facts: &dyn AuthorisationFacts,
+    ) -> TransferMovedAmount {
         if !transfer.flags.intersects(POST_OR_VOID) {
             let reserves = transfer.flags.contains(TransferFlags::PENDING);
             if reserves {
                 self.0.insert(transfer.id, (transfer.ledger, transfer.amount));
             }
-            return MovedByTransfer {
+            return TransferMovedAmount {
                 ledger: transfer.ledger,
                 amount: transfer.amount.get(),
                 kind: if reserves { DailyTotalKind::Reserved } else { DailyTotalKind::Paid },
@@ -65,7 +65,7 @@ impl EarlierReservations {
         let (reserved_ledger, reserved) = earlier.copied().unwrap_or(stored);
         let posts = transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
         let amount = if transfer.amount.is_max() { reserved } else { transfer.amount };
-        MovedByTransfer {
+        TransferMovedAmount {
             ledger: if transfer.ledger == LedgerCode::default() { reserved_ledger } else { transfer.ledger },
             amount: if posts { amount.get() } else { 0 },
             kind: DailyTotalKind::Posted,
@@ -98,11 +98,14 @@ pub(super) fn legacy_transfer_amount(transfer: &Transfer) -> u128 {
 }
 
 /// Returns the amounts moved by posting or voiding a chain of reservations, one per currency.
-pub(super) fn amounts_moved_by_chain_end(end: &ChainEnd, facts: &dyn CommandFacts) -> Vec<MovedByTransfer> {
+pub(super) fn amounts_moved_by_chain_end(
+    end: &ChainEnd,
+    facts: &dyn AuthorisationFacts,
+) -> Vec<TransferMovedAmount> {
     let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
     let moved = |(ledger, amount): (LedgerCode, Amount)| {
         let amount = if posts { amount.get() } else { 0 };
-        MovedByTransfer {
+        TransferMovedAmount {
             ledger,
             amount,
             kind: DailyTotalKind::Posted,
@@ -110,7 +113,7 @@ pub(super) fn amounts_moved_by_chain_end(end: &ChainEnd, facts: &dyn CommandFact
             is_already_authorised: false,
         }
     };
-    facts.reserved_with(end.pending_id).into_iter().map(moved).collect()
+    facts.linked_reservation_totals(end.pending_id).into_iter().map(moved).collect()
 }
 
 pub(super) fn opening_balance(opening: &AccountOpening) -> u128 {
@@ -118,7 +121,7 @@ pub(super) fn opening_balance(opening: &AccountOpening) -> u128 {
 }
 
 /// Returns the amount of a loan event: the one that it specifies, or else the one that the ledger determines.
-pub(crate) fn amount_of_loan_event(order: &LoanOrder, facts: &dyn CommandFacts) -> Amount {
+pub(crate) fn amount_of_loan_event(order: &LoanOrder, facts: &dyn AuthorisationFacts) -> Amount {
     match order.act.amount() {
         Some(amount) if amount != DUE => amount,
         Some(_) | None if order.act.event().is_some() || order.act.amount().is_some() => {
@@ -134,7 +137,7 @@ pub(crate) fn amount_of_loan_event(order: &LoanOrder, facts: &dyn CommandFacts) 
 pub(crate) fn amounts_moved_by_records(
     record_kind: u16,
     bytes: &[u8],
-    facts: &dyn CommandFacts,
+    facts: &dyn AuthorisationFacts,
 ) -> Vec<MovedAmount> {
     match record_kind {
         kind::OPEN_ACCOUNTS => {
@@ -147,9 +150,9 @@ pub(crate) fn amounts_moved_by_records(
         }
         kind::CREATE_ACCOUNTS | kind::SET_LIMITS | kind::END_CHAINS => Vec::new(),
         _transfers => {
-            let mut earlier = EarlierReservations::default();
+            let mut earlier = SameCommandReservations::default();
             let moved = |event: Transfer| {
-                let MovedByTransfer { ledger, amount, kind, is_counted, .. } =
+                let TransferMovedAmount { ledger, amount, kind, is_counted, .. } =
                     earlier.track_moved_amount(&event, facts);
                 (ledger.get(), kind, if is_counted { amount } else { 0 })
             };
@@ -162,7 +165,7 @@ pub(crate) fn amounts_moved_by_records(
 /// several currencies.
 pub(crate) fn amounts_moved_by_chain_ends(
     bytes: &[u8],
-    facts: &dyn CommandFacts,
+    facts: &dyn AuthorisationFacts,
 ) -> Vec<(usize, MovedAmount)> {
     let ends = iter_packed_records::<ChainEnd>(bytes).enumerate();
     let moved = ends.flat_map(|(index, end)| {
@@ -175,7 +178,7 @@ pub(crate) fn amounts_moved_by_chain_ends(
 /// Returns the amount that each loan event moves.
 pub(crate) fn amounts_moved_by_loan_events(
     orders: &[LoanOrder],
-    facts: &dyn CommandFacts,
+    facts: &dyn AuthorisationFacts,
 ) -> Vec<MovedAmount> {
     let moved = |order: &LoanOrder| {
         let (operation, product_id, _) = classify_loan_event(&order.act);
@@ -188,7 +191,7 @@ pub(crate) fn amounts_moved_by_loan_events(
 /// Returns the amount that each account agreement moves.
 pub(crate) fn amounts_moved_by_agreements(
     orders: &[AgreementOrder],
-    facts: &dyn CommandFacts,
+    facts: &dyn AuthorisationFacts,
 ) -> Vec<MovedAmount> {
     let moved = |order: &AgreementOrder| {
         let kind = DailyTotalKind::for_operation(agreement_operation(&order.act));

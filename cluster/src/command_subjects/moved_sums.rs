@@ -1,14 +1,14 @@
 //! Adds up the amounts of a command's events for comparison with limits. A linked chain counts as one amount.
 
-use super::facts::CommandFacts;
-use super::moved::MovedByTransfer;
+use super::facts::AuthorisationFacts;
+use super::moved::TransferMovedAmount;
 use fen_access::Principal;
 use fen_access::check::EventAttributes;
 use fen_access::day_sums::DailyTotalKind;
 
 /// Running totals of the amounts that events move.
 pub(super) struct MovedAmountTotals<'a> {
-    facts: &'a dyn CommandFacts,
+    facts: &'a dyn AuthorisationFacts,
     /// The principal whose daily totals are checked against a limit.
     principal: Option<&'a Principal>,
     kind: DailyTotalKind,
@@ -37,7 +37,7 @@ fn add_to_ledger_total(
 impl<'a> MovedAmountTotals<'a> {
     /// Starts from zero. Daily totals of this kind are kept only if a principal is given.
     pub(super) fn new(
-        facts: &'a dyn CommandFacts,
+        facts: &'a dyn AuthorisationFacts,
         principal: Option<&'a Principal>,
         kind: DailyTotalKind,
     ) -> Self {
@@ -47,7 +47,7 @@ impl<'a> MovedAmountTotals<'a> {
     /// Adds the amount that a transfer moves.
     pub(super) fn add_transfer_amount(
         &mut self,
-        moved: &MovedByTransfer,
+        moved: &TransferMovedAmount,
         is_linked: bool,
     ) -> EventAttributes {
         let (ledger, facts) = (moved.ledger.get(), self.facts);
@@ -60,7 +60,7 @@ impl<'a> MovedAmountTotals<'a> {
         let reserves = moved.kind == DailyTotalKind::Reserved;
         let newly_reserved = if reserves { moved.amount } else { 0 };
         let own_reserved = add_to_ledger_total(&mut self.reserved, ledger, newly_reserved, || {
-            facts.moved_today(principal, ledger, DailyTotalKind::Reserved)
+            facts.daily_limit_usage(principal, ledger, DailyTotalKind::Reserved)
         });
         let own_posted = if reserves { 0 } else { own_reserved.min(moved.amount) };
         for (_, sum) in self.reserved.iter_mut().filter(|(entry_ledger, _)| *entry_ledger == ledger) {
@@ -85,7 +85,9 @@ impl<'a> MovedAmountTotals<'a> {
         let chain_total =
             if amount == 0 { 0 } else { add_to_ledger_total(&mut self.chain, ledger, amount, || 0) };
         let day_total = self.principal.filter(|_| counted > 0).map_or(0, |principal| {
-            add_to_ledger_total(&mut self.day, ledger, counted, || facts.moved_today(principal, ledger, kind))
+            add_to_ledger_total(&mut self.day, ledger, counted, || {
+                facts.daily_limit_usage(principal, ledger, kind)
+            })
         });
         if !is_linked {
             self.chain.clear();

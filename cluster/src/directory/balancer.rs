@@ -23,14 +23,14 @@ pub(crate) struct BalancerState {
     /// The zone of each node that has one.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) zones: BTreeMap<u64, String>,
-    pub(crate) hold: Option<PlacementHold>,
+    pub(crate) hold: Option<ManualPlacementHold>,
     /// Counts the changes that invalidate a planned move.
     pub(crate) revision: u64,
 }
 
 /// Keeps the balancer from undoing an operator's placement. The directory's leader ends it after a while.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, Debug)]
-pub(crate) struct PlacementHold {
+pub(crate) struct ManualPlacementHold {
     /// The revision of the operator's latest placement.
     pub(crate) revision: u64,
     /// The groups that the operator placed.
@@ -125,7 +125,7 @@ impl Directory {
             BalancerChange::Pause => (state.is_automatic, state.is_requested) = (false, false),
             BalancerChange::Resume => state.is_automatic = true,
             BalancerChange::Finish { .. } => (state.is_requested, state.hold) = (false, None),
-            BalancerChange::Hold { group } => self.hold_placement(group),
+            BalancerChange::Hold { group } => self.record_manual_placement(group),
             BalancerChange::Zone { node, zone } => {
                 state.zones.remove(&node);
                 state.zones.extend(zone.filter(|_| self.nodes.contains_key(&node)).map(|zone| (node, zone)));
@@ -136,7 +136,7 @@ impl Directory {
     }
 
     /// Records that an operator has placed a group. This also ends a requested run.
-    pub(super) fn hold_placement(&mut self, group: u32) {
+    pub(super) fn record_manual_placement(&mut self, group: u32) {
         if !self.has_balancer() {
             return;
         }
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn operator_move_holds_the_balancer_and_invalidates_its_plan() {
+    fn manual_move_pauses_the_balancer_and_invalidates_its_plan() {
         let mut directory = sample_cluster_directory(5);
         let planned =
             BalancerChange::Move { revision: directory.balancer.revision, group: 1, from: 2, to: 5 };

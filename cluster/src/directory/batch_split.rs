@@ -28,7 +28,7 @@ use zerocopy::{FromBytes, IntoBytes};
 
 /// The part of a batch for one shard.
 #[derive(Default, Debug)]
-pub struct BatchPart {
+pub struct ShardSubBatch {
     /// The packed records.
     pub records: BytesMut,
     /// The indexes of these records in the original batch.
@@ -38,11 +38,11 @@ pub struct BatchPart {
 }
 
 /// A batch's parts by shard.
-pub type BatchPartsByShard = BTreeMap<GroupId, BatchPart>;
+pub type SubBatchesByShard = BTreeMap<GroupId, ShardSubBatch>;
 
 /// The destination of one event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum EventTarget {
+enum EventDestination {
     Shard(GroupId),
     Everywhere,
 }
@@ -51,7 +51,7 @@ enum EventTarget {
 pub fn split_accounts_by_shard(
     directory: &Directory,
     records: &[u8],
-) -> Result<BatchPartsByShard, BatchError> {
+) -> Result<SubBatchesByShard, BatchError> {
     let mut targets = Vec::with_capacity(records.len() / RECORD_BYTES);
     let mut linked = Vec::with_capacity(targets.capacity());
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
@@ -60,11 +60,11 @@ pub fn split_accounts_by_shard(
         let account = Account::read_from_bytes(record).map_err(|_| BatchError::AccountSize)?;
         targets.push(match home::home(account.id) {
             Home::Slot(slot) => {
-                EventTarget::Shard(directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised)?)
+                EventDestination::Shard(directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised)?)
             }
-            Home::Everywhere => EventTarget::Everywhere,
+            Home::Everywhere => EventDestination::Everywhere,
             // No account can have such an id, so any shard can reject it.
-            Home::Inherited => EventTarget::Shard(first),
+            Home::Inherited => EventDestination::Shard(first),
         });
         linked.push(account.flags.contains(AccountFlags::LINKED));
     }
@@ -76,7 +76,7 @@ pub fn split_accounts_by_shard(
 pub fn split_openings_by_shard(
     directory: &Directory,
     records: &[u8],
-) -> Result<(usize, BatchPartsByShard), BatchError> {
+) -> Result<(usize, SubBatchesByShard), BatchError> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     let (mut targets, mut linked) = (Vec::new(), Vec::new());
@@ -95,7 +95,7 @@ pub fn split_openings_by_shard(
         {
             return Err(BatchError::ContraAccountOnOtherShard { event });
         }
-        targets.push(EventTarget::Shard(group));
+        targets.push(EventDestination::Shard(group));
         linked.push(opening.account.flags.contains(AccountFlags::LINKED));
     }
     check_chains_are_local(&targets, &linked)?;
@@ -106,13 +106,13 @@ pub fn split_openings_by_shard(
 pub fn split_limit_changes_by_shard(
     directory: &Directory,
     records: &[u8],
-) -> Result<(usize, BatchPartsByShard), BatchError> {
+) -> Result<(usize, SubBatchesByShard), BatchError> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     let mut targets = Vec::new();
     for (event, record) in records.chunks_exact(size_of::<LimitChange>()).enumerate() {
         let change = LimitChange::read_from_bytes(record).map_err(|_| BatchError::LimitSize)?;
-        targets.push(EventTarget::Shard(match home::home(change.account_id) {
+        targets.push(EventDestination::Shard(match home::home(change.account_id) {
             Home::Slot(slot) => directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised)?,
             Home::Everywhere if groups.len() > 1 => {
                 return Err(BatchError::LimitOnBankAccount { event });
@@ -134,12 +134,12 @@ pub fn split_chain_ends_by_shard(
     directory: &Directory,
     records: &[u8],
     found: &BTreeMap<TransferId, GroupId>,
-) -> Result<(usize, BatchPartsByShard), BatchError> {
+) -> Result<(usize, SubBatchesByShard), BatchError> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     let pendings = pending_ids_of_chain_ends(records);
-    let targets: Vec<EventTarget> =
-        pendings.iter().map(|id| EventTarget::Shard(found.get(id).copied().unwrap_or(first))).collect();
+    let targets: Vec<EventDestination> =
+        pendings.iter().map(|id| EventDestination::Shard(found.get(id).copied().unwrap_or(first))).collect();
     Ok((targets.len(), group_by_shard(records, size_of::<ChainEnd>(), &targets, &groups)))
 }
 
@@ -188,7 +188,7 @@ impl UnroutedTransfers {
 #[derive(Default, Debug)]
 pub struct SplitTransferBatch {
     /// The parts, by shard.
-    pub parts: BatchPartsByShard,
+    pub parts: SubBatchesByShard,
     /// The events that are sent to no shard.
     pub unrouted: Vec<UnroutedTransfers>,
     /// The index of the first cross-shard event.
@@ -258,11 +258,11 @@ pub fn split_transfers_by_shard(
 pub fn group_payments_by_payer_shard(
     directory: &Directory,
     payments: &[Transfer],
-) -> Result<BatchPartsByShard, BatchError> {
+) -> Result<SubBatchesByShard, BatchError> {
     let first =
         directory.shards.first().map(|shard| GroupId(shard.group)).ok_or(BatchError::NotInitialised)?;
     let shard = |slot| directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised);
-    let mut parts = BatchPartsByShard::new();
+    let mut parts = SubBatchesByShard::new();
     for (event, payment) in payments.iter().enumerate() {
         let payment = mark_ledger_initiated(payment);
         let (group, payment) = match home::path(&payment) {
@@ -301,7 +301,7 @@ impl TransferRoute {
 impl SplitTransferBatch {
     /// Returns the parts and the rejected events if nothing crosses shards. Otherwise returns an error that
     /// names the cross-shard event.
-    pub fn reject_if_cross_shard(self) -> Result<(BatchPartsByShard, Vec<UnroutedTransfers>), BatchError> {
+    pub fn reject_if_cross_shard(self) -> Result<(SubBatchesByShard, Vec<UnroutedTransfers>), BatchError> {
         let unrouted = self
             .unrouted
             .iter()
@@ -359,12 +359,12 @@ impl SplitTransferBatch {
             part.records.put_slice(record.as_bytes());
             part.events.push(event);
             #[cfg(feature = "mutations")]
-            inject_lost_fen(part, event);
+            inject_lost_money_bug(part, event);
         }
     }
 }
 
-fn check_chains_are_local(targets: &[EventTarget], linked: &[bool]) -> Result<(), BatchError> {
+fn check_chains_are_local(targets: &[EventDestination], linked: &[bool]) -> Result<(), BatchError> {
     for (event, (pair, linked)) in targets.windows(2).zip(linked).enumerate() {
         if *linked && pair[0] != pair[1] {
             return Err(BatchError::ChainAcrossShards { event });
@@ -376,28 +376,28 @@ fn check_chains_are_local(targets: &[EventTarget], linked: &[bool]) -> Result<()
 fn group_by_shard(
     records: &[u8],
     record_bytes: usize,
-    targets: &[EventTarget],
+    targets: &[EventDestination],
     groups: &[GroupId],
-) -> BatchPartsByShard {
-    let mut parts = BatchPartsByShard::new();
+) -> SubBatchesByShard {
+    let mut parts = SubBatchesByShard::new();
     for (event, (record, target)) in records.chunks_exact(record_bytes).zip(targets).enumerate() {
         let mut add = |group: GroupId| {
             let part = parts.entry(group).or_default();
             part.records.put_slice(record);
             part.events.push(event);
             #[cfg(feature = "mutations")]
-            inject_lost_fen(part, event);
+            inject_lost_money_bug(part, event);
         };
         match target {
-            EventTarget::Shard(group) => add(*group),
-            EventTarget::Everywhere => groups.iter().copied().for_each(&mut add),
+            EventDestination::Shard(group) => add(*group),
+            EventDestination::Everywhere => groups.iter().copied().for_each(&mut add),
         }
     }
     parts
 }
 
 #[cfg(feature = "mutations")]
-fn inject_lost_fen(part: &mut BatchPart, event: usize) {
+fn inject_lost_money_bug(part: &mut ShardSubBatch, event: usize) {
     if event > 0
         && fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::LostFen)
         // Limit change records are shorter.
@@ -429,7 +429,10 @@ pub fn reject_clearing_accounts(kind_number: u16, records: &[u8]) -> Result<(), 
 /// Builds the results of events that were sent to no shard. `known` holds the stored record of each one's
 /// first event, if any. If there is one, the events were applied while their customers were on one shard, and
 /// the result is what that shard would return for a retry.
-pub fn unrouted_results(unrouted: &[UnroutedTransfers], known: &[Option<Transfer>]) -> (Vec<usize>, Bytes) {
+pub fn results_for_unrouted_transfers(
+    unrouted: &[UnroutedTransfers],
+    known: &[Option<Transfer>],
+) -> (Vec<usize>, Bytes) {
     let mut results = BytesMut::new();
     for (unrouted, known) in unrouted.iter().zip(known) {
         let mut statuses: Vec<_> =

@@ -193,7 +193,7 @@ pub enum DirectoryChange {
     /// A change to the relationship between this site and another.
     Site(Box<SiteChange>),
     /// Another change together with its caller. Available from
-    /// `grants::AUTHORIZATION_SINCE`.
+    /// `grants::AUTHORIZATION_BEHAVIOUR_MIN`.
     Asked {
         /// The caller as recorded in history, including the approver.
         by: String,
@@ -233,7 +233,7 @@ impl Directory {
             DirectoryChange::Join { node, entry } => self.join_node(node, entry),
             DirectoryChange::Replace { lost, node, entry } => self.replace_lost_node(lost, node, entry),
             DirectoryChange::Move { group, from, to } => {
-                self.hold_placement(group);
+                self.record_manual_placement(group);
                 self.move_replica(group, from, to)
             }
             DirectoryChange::AddShard { group, nodes, from } => self.start_shard_split(group, nodes, from),

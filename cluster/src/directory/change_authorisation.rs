@@ -117,7 +117,7 @@ impl Directory {
             return Ok(());
         }
         let callers = RequesterAndApprover::parse(by);
-        let person = |principal| self.access.person_of(principal);
+        let person = |principal| self.access.resolve_person_alias(principal);
         authorize_requesters(
             self.access.permission_table(),
             person,

@@ -6,8 +6,8 @@
 //! an operation.
 
 use crate::command_subjects::{
-    CommandAuthoriser, CommandFacts, LedgerAndProduct, MovedAmount, OrderDetails, ReservationDetails,
-    agreement_operation, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
+    AuthorisationFacts, CommandAuthoriser, LedgerAndProduct, LoanEventDetails, MovedAmount,
+    ReservationDetails, agreement_operation, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
     amounts_moved_by_loan_events, amounts_moved_by_records, classify_loan_event, iter_packed_records,
     operation_for_record_kind,
 };
@@ -75,18 +75,18 @@ pub(crate) enum ProposedCommand {
 /// The facts that a gateway has for authorising a command: the products and, for users with a daily limit,
 /// their totals for today across all shards and the details that their command leaves to the ledger.
 #[derive(Clone)]
-pub(crate) struct GatewayFacts<'a> {
+pub(crate) struct GatewayAuthorisationFacts<'a> {
     pub(crate) directory: &'a Directory,
     pub(crate) moved: Vec<DailyTotal>,
     /// Details of loan events, by event id.
-    pub(crate) loans: BTreeMap<u128, OrderDetails>,
+    pub(crate) loans: BTreeMap<u128, LoanEventDetails>,
     /// The currencies of accounts.
     pub(crate) ledgers: BTreeMap<u128, u32>,
     /// Open reservations that the command posts.
     pub(crate) reservations: BTreeMap<TransferId, ReservationDetails>,
 }
 
-impl<'a> GatewayFacts<'a> {
+impl<'a> GatewayAuthorisationFacts<'a> {
     /// Creates facts from the cluster directory alone.
     pub(crate) fn from_directory(directory: &'a Directory) -> Self {
         let (moved, loans, ledgers, reservations) = Default::default();
@@ -104,7 +104,7 @@ impl<'a> GatewayFacts<'a> {
     }
 }
 
-impl CommandFacts for GatewayFacts<'_> {
+impl AuthorisationFacts for GatewayAuthorisationFacts<'_> {
     fn loan_ledger_and_product(&self, order: &LoanOrder, named_product: ProductId) -> LedgerAndProduct {
         if let Some(details) = self.loans.get(&order.id) {
             return (details.ledger, details.product.parse().unwrap_or(named_product));
@@ -127,14 +127,17 @@ impl CommandFacts for GatewayFacts<'_> {
     }
 
     fn reservation(&self, pending: TransferId) -> (LedgerCode, Amount) {
-        self.reservations.get(&pending).map(ReservationDetails::amount_without_chain).unwrap_or_default()
+        self.reservations.get(&pending).map(ReservationDetails::own_reserved_amount).unwrap_or_default()
     }
 
-    fn reserved_with(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
-        self.reservations.get(&pending).map(ReservationDetails::chain_amounts).unwrap_or_default()
+    fn linked_reservation_totals(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
+        self.reservations
+            .get(&pending)
+            .map(ReservationDetails::linked_reservation_amounts)
+            .unwrap_or_default()
     }
 
-    fn moved_today(&self, _principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
+    fn daily_limit_usage(&self, _principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
         allowed_sums::daily_limit_used(&self.moved, ledger, kind)
     }
 }
@@ -195,7 +198,7 @@ impl CommandContent<'_> {
     }
 
     /// Returns the amounts that each event moves. Posting a chain may move several currencies.
-    pub(crate) fn moved_amounts(&self, facts: &GatewayFacts<'_>) -> Vec<Vec<MovedAmount>> {
+    pub(crate) fn moved_amounts(&self, facts: &GatewayAuthorisationFacts<'_>) -> Vec<Vec<MovedAmount>> {
         let moved = match self {
             Self::Records(kind::END_CHAINS, bytes) => {
                 let mut moved = vec![Vec::new(); self.event_count()];
@@ -324,7 +327,7 @@ impl CommandContent<'_> {
             }
             Self::Records(_transfers, bytes) => {
                 describe_first_events(iter_packed_records::<Transfer>(bytes), |transfer| {
-                    if transfer.flags.intersects(RESOLVING_FLAGS) {
+                    if transfer.flags.intersects(POST_OR_VOID_FLAGS) {
                         return format!(
                             "{} of reservation {}",
                             reservation_resolution_label(transfer.flags),
@@ -402,7 +405,7 @@ fn describe_overdraft_limit(account: &Account, limited: impl FnOnce() -> String)
 }
 
 /// The flags that resolve a reservation.
-const RESOLVING_FLAGS: TransferFlags =
+const POST_OR_VOID_FLAGS: TransferFlags =
     TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 fn reservation_resolution_label(flags: TransferFlags) -> &'static str {

@@ -119,7 +119,7 @@ impl Directory {
             .get(&principal)
             .filter(|permissions| permissions.has_daily_limit());
         let Some(permissions) = permissions else { return Ok(None) };
-        let (person, today) = (self.access.person_of(&principal), self.date_for_daily_limits(now));
+        let (person, today) = (self.access.resolve_person_alias(&principal), self.date_for_daily_limits(now));
         let submitter = SubmitterHistory { person, registry, files, today };
         match command {
             BatchOrder::Enter(file)

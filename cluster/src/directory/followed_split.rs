@@ -15,7 +15,7 @@
 //! the entry, and the standby chooses its own nodes.
 
 use super::error::ChangeError;
-use super::{Directory, DirectoryChange, ShardEntry, ShardSplit, SplitChange, SplitCopy, SplitOutcome};
+use super::{Directory, DirectoryChange, ShardEntry, ShardSplit, SplitChange, SplitCopyOrigin, SplitOutcome};
 use fen_net::INITIAL_BEHAVIOUR;
 use fen_raft::GroupId;
 
@@ -27,7 +27,7 @@ pub(crate) const SHARD_COPY_LOG_INDEX: u64 = 1;
 pub(crate) enum SplitEvent {
     Requested,
     Release { group: u32, parent: u32 },
-    Copied(SplitCopy),
+    Copied(SplitCopyOrigin),
     Open(u32),
     Done(u32),
 }
@@ -41,7 +41,7 @@ impl SplitEvent {
             return match *change {
                 SplitChange::Release { parent } => Some(Self::Release { group: *group, parent }),
                 SplitChange::Copied { parent, at } => {
-                    Some(Self::Copied(SplitCopy { group: *group, parent, at }))
+                    Some(Self::Copied(SplitCopyOrigin { group: *group, parent, at }))
                 }
                 SplitChange::Cancel | SplitChange::Restart { .. } => None,
             };
@@ -61,7 +61,7 @@ impl Directory {
     pub(super) fn apply_primary_split_event(&mut self, event: SplitEvent) {
         match event {
             SplitEvent::Release { group, parent } if group >= self.next_shard_number() => {
-                self.expect_split(group, parent);
+                self.begin_replicated_split(group, parent);
             }
             SplitEvent::Open(group) => self.activate_split_shard(group),
             SplitEvent::Done(group) => {
@@ -72,7 +72,7 @@ impl Directory {
         }
     }
 
-    fn expect_split(&mut self, group: u32, parent: u32) {
+    fn begin_replicated_split(&mut self, group: u32, parent: u32) {
         let shard = ShardEntry {
             group,
             bootstrap_nodes: Vec::new(),
@@ -98,14 +98,18 @@ impl Directory {
     }
 
     /// On a standby: returns the shard of a split whose outcome the standby has not applied yet.
-    pub(crate) fn undecided_split_shard(&self) -> Option<u32> {
+    pub(crate) fn shard_of_pending_split(&self) -> Option<u32> {
         let split = self.shard_split.as_ref().filter(|split| split.end == Some(SplitOutcome::GivenUp))?;
         Some(split.shard.group)
     }
 
     /// On a standby: makes the nodes of the parent shard copy its ledger. The copy must match entry `copy.at`
     /// of the primary's log, which the parent reaches at entry `own_index` of its log on this site.
-    pub(super) fn copy_followed_shard(&mut self, copy: SplitCopy, own_index: u64) -> Result<(), ChangeError> {
+    pub(super) fn start_standby_shard_copy(
+        &mut self,
+        copy: SplitCopyOrigin,
+        own_index: u64,
+    ) -> Result<(), ChangeError> {
         if self.shard_entry(GroupId(copy.group)).is_some() {
             return Ok(());
         }
@@ -123,7 +127,7 @@ impl Directory {
 
     /// In a point-in-time restore: aborts a split whose new shard cannot have taken over yet. Returns `false` if the
     /// split in progress can be neither aborted nor reproduced.
-    pub(super) fn abort_unrecorded_split(&mut self) -> bool {
+    pub(super) fn try_abort_split_for_restore(&mut self) -> bool {
         let unrecorded =
             self.shard_split.as_mut().filter(|split| split.end.is_none() && split.copied_at.is_none());
         let Some(split) = unrecorded else { return true };
@@ -173,12 +177,12 @@ mod tests {
             let event = SplitEvent::from_change(&change);
             let _rejected = primary.apply_change(change);
             if let Some(SplitEvent::Copied(copy)) = event {
-                standby.copy_followed_shard(copy, 90).unwrap();
+                standby.start_standby_shard_copy(copy, 90).unwrap();
             }
             if let Some(event) = event {
                 standby.apply_primary_split_event(event);
             }
-            undecided.push(standby.undecided_split_shard().unwrap_or(0));
+            undecided.push(standby.shard_of_pending_split().unwrap_or(0));
         }
         assert_eq!(undecided, [0, 3, 3, 0, 0, 4, 4, 0, 0, 0]);
         assert_eq!(

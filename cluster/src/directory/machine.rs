@@ -18,8 +18,8 @@ use fen_access::day_sums::DailyTotals;
 use fen_book::Timestamp;
 use fen_book::payment_files::{BatchOrder, BatchReply, BatchStatus, Batches};
 use fen_raft::{
-    CheckpointProgress, EntryBatch, LogPosition, MachineResponse, Members, ResponseRecipient, SnapshotMark,
-    StateMachine, StateSnapshot,
+    CheckpointProgress, EntryBatch, LogPosition, MachineResponse, Members, ResponseRecipient,
+    SnapshotMetadata, StateMachine, StateSnapshot,
 };
 use fen_store::disk::{Disk, MemoryDisk};
 use serde::{Deserialize, Serialize};
@@ -48,7 +48,7 @@ pub(crate) fn registry_entry_batch(timestamp: u64, command: &[u8]) -> EntryBatch
 const FILE_REGISTRY_TIMED_TAG: u8 = 1;
 
 /// The tag of a registry command preceded by the log time and the requester. Used since
-/// [`grants::AUTHORIZATION_SINCE`](crate::shard::books::grants::AUTHORIZATION_SINCE).
+/// [`grants::AUTHORIZATION_BEHAVIOUR_MIN`](crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN).
 const FILE_REGISTRY_REQUESTER_TAG: u8 = 3;
 
 /// The tag of an entry batch that only advances the log time, which follows the tag. Used since
@@ -56,7 +56,7 @@ const FILE_REGISTRY_REQUESTER_TAG: u8 = 3;
 pub(crate) const IDLE_ENTRY_TAG: u8 = 2;
 
 /// Like [`registry_entry_batch`], with a log time.
-pub(crate) fn registry_entry_batch_at(log_time: u64, timestamp: u64, command: &[u8]) -> EntryBatch {
+pub(crate) fn registry_batch_with_log_time(log_time: u64, timestamp: u64, command: &[u8]) -> EntryBatch {
     EntryBatch {
         timestamp,
         body: [&[FILE_REGISTRY_TIMED_TAG][..], &log_time.to_le_bytes(), command].concat().into(),
@@ -65,7 +65,7 @@ pub(crate) fn registry_entry_batch_at(log_time: u64, timestamp: u64, command: &[
 
 /// Builds a registry entry batch with a log time and the requester's name as recorded in history, prefixed by
 /// a length byte.
-pub(crate) fn registry_entry_batch_by(
+pub(crate) fn registry_batch_with_requester(
     log_time: u64,
     timestamp: u64,
     requester: &str,
@@ -111,7 +111,7 @@ pub struct DirectoryMachine {
     latest: u64,
     log_time: LogTime,
     published: watch::Sender<Arc<Directory>>,
-    mark: SnapshotMark,
+    mark: SnapshotMetadata,
     disk: Arc<dyn Disk>,
     path: PathBuf,
 }
@@ -152,7 +152,7 @@ impl DirectoryMachine {
             latest: 0,
             log_time: LogTime::default(),
             published,
-            mark: SnapshotMark::default(),
+            mark: SnapshotMetadata::default(),
             disk,
             path,
         };
@@ -184,7 +184,7 @@ impl DirectoryMachine {
     fn load(&mut self, bytes: &[u8]) -> io::Result<()> {
         let stored = parse_stored_directory(bytes)?;
         let position = stored.term.zip(stored.index).map(|(term, index)| LogPosition { term, index });
-        self.mark = SnapshotMark { position, membership: Bytes::from(stored.membership) };
+        self.mark = SnapshotMetadata { position, membership: Bytes::from(stored.membership) };
         (self.applied, self.latest) = (position, stored.log_time);
         self.log_time.observe(self.latest);
         let bytes = HEXLOWER
@@ -199,7 +199,7 @@ impl DirectoryMachine {
         Ok(())
     }
 
-    fn encode_state(&self, mark: &SnapshotMark) -> Vec<u8> {
+    fn encode_state(&self, mark: &SnapshotMetadata) -> Vec<u8> {
         let stored = StoredDirectory {
             term: mark.position.map(|position| position.term),
             index: mark.position.map(|position| position.index),
@@ -230,7 +230,7 @@ impl DirectoryMachine {
     /// Serialises the complete state for a backup, including the position at which the log continues. The
     /// bytes are identical while nothing changes.
     pub(crate) fn encode_for_backup(&self) -> Vec<u8> {
-        self.encode_state(&SnapshotMark { position: self.applied, ..SnapshotMark::default() })
+        self.encode_state(&SnapshotMetadata { position: self.applied, ..SnapshotMetadata::default() })
     }
 
     /// The registry of payment files.
@@ -321,8 +321,8 @@ impl DirectoryBackup {
     }
 
     /// Aborts a split that cannot be continued on other nodes. Returns `false` if it is too late for that.
-    pub(crate) fn abort_unrecorded_split(&mut self) -> bool {
-        self.0.directory.abort_unrecorded_split()
+    pub(crate) fn try_abort_split_for_restore(&mut self) -> bool {
+        self.0.directory.try_abort_split_for_restore()
     }
 
     /// Marks the directory as a standby that continues from the log of the backed-up cluster.
@@ -350,7 +350,7 @@ impl DirectoryBackup {
 
     /// Writes the state to a node's disk, so that the node starts from it as one of these replicas.
     pub(crate) fn write(&self, disk: Arc<dyn Disk>, members: &Members) -> io::Result<()> {
-        let mark = SnapshotMark::bootstrap(members)?;
+        let mark = SnapshotMetadata::bootstrap(members)?;
         let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(DIRECTORY_STATE_DIR))?;
         machine.load(&serde_json::to_vec(&self.0)?)?;
         machine.write(&machine.encode_state(&mark))
@@ -375,7 +375,7 @@ fn parse_stored_directory(bytes: &[u8]) -> io::Result<StoredDirectory> {
 }
 
 impl StateMachine for DirectoryMachine {
-    fn meta(&self) -> SnapshotMark {
+    fn meta(&self) -> SnapshotMetadata {
         self.mark.clone()
     }
 
@@ -399,7 +399,7 @@ impl StateMachine for DirectoryMachine {
         // Only a newer release proposes entries that this one cannot read. Skipping one would make this
         // replica diverge.
         let change = DirectoryChange::decode(&entry_batch.body).map_err(newer_release_error)?;
-        if let Some(response) = self.apply_if_from_primary(&change)? {
+        if let Some(response) = self.apply_if_from_primary_site(&change)? {
             self.published.send_replace(Arc::new(self.directory.clone()));
             return Ok(response);
         }
@@ -412,7 +412,7 @@ impl StateMachine for DirectoryMachine {
         Ok(MachineResponse::default())
     }
 
-    fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<CheckpointProgress> {
+    fn checkpoint(&mut self, mark: SnapshotMetadata) -> io::Result<CheckpointProgress> {
         let bytes = self.encode_state(&mark);
         self.write(&bytes)?;
         self.mark = mark.clone();
@@ -501,7 +501,7 @@ mod tests {
             assert!(error.contains("newer release"), "{error}");
         }
 
-        let mark = SnapshotMark { position: Some(position), membership: Bytes::from_static(b"us") };
+        let mark = SnapshotMetadata { position: Some(position), membership: Bytes::from_static(b"us") };
         machine.checkpoint(mark.clone()).unwrap();
         let stored = machine.payment_file_registry().clone();
         let (reopened, changes) = DirectoryMachine::open(disk, Path::new("d")).unwrap();
@@ -535,7 +535,7 @@ mod tests {
         command: &BatchOrder,
         timestamp: u64,
     ) -> Bytes {
-        let entry_batch = registry_entry_batch_by(timestamp, timestamp, requester, &command.encode());
+        let entry_batch = registry_batch_with_requester(timestamp, timestamp, requester, &command.encode());
         machine.apply(LogPosition { term: 1, index: 1 }, &entry_batch, ResponseRecipient::Client).unwrap().0
     }
 
@@ -588,7 +588,7 @@ mod tests {
     }
 
     #[test]
-    fn instructions_count_towards_the_limit_on_their_payment_days() {
+    fn standing_instructions_count_towards_the_limit_on_payment_days() {
         let mut machine = machine_with_submitter();
         let mut instruct = |name: &str, amount: u128, first: i32, last: Option<i32>| {
             let instruction = Instruction {

@@ -8,7 +8,7 @@ use fen_net::INITIAL_BEHAVIOUR;
 
 impl ShardSplit {
     /// Returns the nodes that make the final copy now. They are the new shard's first voters.
-    pub(crate) fn copying_nodes(&self) -> &[u64] {
+    pub(crate) fn nodes_making_final_copy(&self) -> &[u64] {
         let bootstrap_nodes = &self.shard.bootstrap_nodes[..];
         match (self.released_at, self.copied_at) {
             (Some(_), None) => bootstrap_nodes.get(..1).unwrap_or_default(),
@@ -91,7 +91,7 @@ impl Directory {
             end: None,
             restart_on: Vec::new(),
         });
-        self.hold_placement(group);
+        self.record_manual_placement(group);
         Ok(())
     }
 

@@ -105,7 +105,7 @@ pub struct Takeover {
 
 /// An entry of the primary's directory log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
-pub struct FollowedEntry {
+pub struct PrimarySiteEntry {
     /// The entry's timestamp.
     pub(crate) stamp: u64,
     /// The entry's bytes, in hex.
@@ -114,7 +114,7 @@ pub struct FollowedEntry {
 
 /// The origin of a shard that a split created.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
-pub struct SplitCopy {
+pub struct SplitCopyOrigin {
     /// The new shard.
     pub(crate) group: u32,
     pub(crate) parent: u32,
@@ -135,12 +135,12 @@ pub enum SiteChange {
         /// The log time.
         reached: u64,
         /// The entries that may have changed the state.
-        entries: Vec<FollowedEntry>,
+        entries: Vec<PrimarySiteEntry>,
     },
     /// The standby starts a shard as a copy of its parent, as the primary did.
     CopyShard {
         /// The shard and its origin in the primary's logs.
-        copy: SplitCopy,
+        copy: SplitCopyOrigin,
         /// An entry of the parent's log on this site at which it has reached that origin.
         own_index: u64,
     },
@@ -195,7 +195,7 @@ impl Directory {
     pub(super) fn apply_site_change(&mut self, change: SiteChange) -> Result<(), ChangeError> {
         match change {
             SiteChange::Followed { .. } => Err(ChangeError::ReplicationOnPrimary),
-            SiteChange::CopyShard { copy, own_index } => self.copy_followed_shard(copy, own_index),
+            SiteChange::CopyShard { copy, own_index } => self.start_standby_shard_copy(copy, own_index),
             SiteChange::Promote { by, at, accept_data_loss } => {
                 self.promote_standby(by, at, accept_data_loss)
             }
@@ -237,7 +237,7 @@ impl Directory {
             self.access
                 .authorize(Some(principal), Operation::SwitchSites)
                 .map_err(ChangeError::PromotionDenied)?;
-            let person = |principal| self.access.person_of(principal);
+            let person = |principal| self.access.resolve_person_alias(principal);
             let pending = standby
                 .asked
                 .as_ref()

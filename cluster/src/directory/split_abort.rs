@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn restarted_split_takes_the_next_number_unless_it_is_cancelled() {
+    fn restarted_split_takes_the_next_shard_number_unless_cancelled() {
         let restart = SplitChange::Restart { nodes: vec![1, 2, 3] };
         let mut restarted = directory_during_split();
         restarted.change_split(2, restart.clone()).unwrap();

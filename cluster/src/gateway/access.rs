@@ -9,11 +9,11 @@ use super::event_outcomes::EventOutcomes;
 use super::{CallContext, Gateway};
 use crate::clock::ProposalClock as _;
 use crate::command_subjects::{is_standing_instruction_file, payment_file_operation};
-use crate::directory::command_content::{CommandContent, GatewayFacts};
+use crate::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE};
 use crate::error::ServeError;
 use crate::node::access::{forbidden_error, known_grants_version};
-use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
+use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use fen_access::check::{ApprovalRole, EffectivePermissions};
 use fen_access::principal::PrincipalKind;
@@ -131,7 +131,7 @@ impl Gateway {
         };
         caller.record_operation(operation, || description);
         let revealed = if operation == Operation::CreateAccounts {
-            Box::pin(self.check_revealed_customers(&content, call)).await?
+            Box::pin(self.check_customer_data_exposure(&content, call)).await?
         } else {
             None
         };
@@ -149,7 +149,7 @@ impl Gateway {
             }
             (principal, revealed) => content
                 .authorise(
-                    &GatewayFacts::from_directory(&directory)
+                    &GatewayAuthorisationFacts::from_directory(&directory)
                         .authoriser_for(principal.as_ref(), ApprovalRole::Maker),
                 )
                 .and(revealed.map_or(Ok(()), Err)),
@@ -176,7 +176,7 @@ impl Gateway {
     ) -> Result<T, ServeError> {
         self.authorise_command(content, call).await?;
         let result = Box::pin(work()).await;
-        self.settle_allowance(&result, call).await;
+        self.settle_daily_allowance(&result, call).await;
         let Some(caller) = Caller::current().filter(|caller| !caller.is_approved) else { return result };
         match result {
             Err(ServeError::NeedsApproval(message)) => {
@@ -212,7 +212,7 @@ impl Gateway {
             .ok_or_else(|| forbidden_error(reason))?;
         let directory = self.context.router.directory();
         if let Some(permissions) = directory.access.permission_table().get(&principal)
-            && let Some(scope) = self.find_out_of_scope(content, permissions, call).await?
+            && let Some(scope) = self.find_out_of_scope_object(content, permissions, call).await?
         {
             return Err(forbidden_error(AccessDenial::OutOfScope {
                 principal,
@@ -340,7 +340,7 @@ impl Gateway {
                 return Ok(command);
             }
         };
-        let person = directory.access.person_of(principal);
+        let person = directory.access.resolve_person_alias(principal);
         let is_own_name =
             actor_name.is_empty() || principal.matches_name(actor_name) || person.matches_name(actor_name);
         let mode = directory.access.enforcement_mode();

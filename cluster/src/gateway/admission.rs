@@ -26,7 +26,7 @@ use axum::response::Response;
 use fen_access::token::TokenError;
 use fen_access::{EnforcementMode, Principal};
 use fen_api::report::EventKind;
-use fen_api::{ACCEPTS_MERGED_KEY, MERGED_KEY, REASON_KEY, RETRIED_KEY};
+use fen_api::{ACCEPTS_MERGED_METADATA_KEY, MERGED_BATCH_METADATA_KEY, REASON_KEY, RETRIED_METADATA_KEY};
 use fen_net::CertificateId;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -185,7 +185,7 @@ pub(crate) async fn authorise_and_forward_call(
             let caller = caller
                 .with_logged_identity(known_grants_version(&directory))
                 .with_reason(parse_reason_header(headers));
-            Arc::new(caller.with_merged_batch(headers.contains_key(MERGED_KEY)))
+            Arc::new(caller.with_merged_batch(headers.contains_key(MERGED_BATCH_METADATA_KEY)))
         }
         Err(error) => {
             let reason = error.to_string();
@@ -211,10 +211,10 @@ pub(crate) async fn authorise_and_forward_call(
         };
     sites::add_standby_lag_to_staleness(&context, &mut response);
     if may_merge_calls(&directory, &caller) {
-        response.headers_mut().insert(ACCEPTS_MERGED_KEY, HeaderValue::from(directory.shards.len()));
+        response.headers_mut().insert(ACCEPTS_MERGED_METADATA_KEY, HeaderValue::from(directory.shards.len()));
     }
     if caller.was_retried() {
-        response.headers_mut().insert(RETRIED_KEY, HeaderValue::from_static("true"));
+        response.headers_mut().insert(RETRIED_METADATA_KEY, HeaderValue::from_static("true"));
     }
     control.audit_call(&caller, mode, call, call_outcome_label(&response));
     if let Some(rejection) = control.rejection_event(&caller) {

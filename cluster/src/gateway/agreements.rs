@@ -11,7 +11,8 @@ use crate::error::ServeError;
 use crate::peer_request::ShardQuery;
 use crate::shard::kind;
 use crate::shard::new_ids::{
-    IdKind, confirmed_receivable_id, created_by_decided_loan, id_created_by_agreement, recorded_decision_id,
+    IdKind, confirmed_receivable_id, id_created_by_agreement, ids_created_by_decided_loan,
+    recorded_decision_id,
 };
 use data_encoding::HEXLOWER;
 use fen_api::wire;
@@ -119,11 +120,13 @@ impl Gateway {
         }
         let operations = self.resolve_debtors_and_holders(&directory, operations, call).await?;
         let content = CommandContent::Agreements(&operations);
-        self.authorize_and_run(content, call, || self.apply_agreements_in_runs(&directory, &operations, call))
-            .await
+        self.authorize_and_run(content, call, || {
+            self.apply_agreements_in_sub_batches(&directory, &operations, call)
+        })
+        .await
     }
 
-    async fn apply_agreements_in_runs(
+    async fn apply_agreements_in_sub_batches(
         &self,
         directory: &Directory,
         operations: &[AgreementOrder],
@@ -146,7 +149,8 @@ impl Gateway {
             if let [operation] = part
                 && is_separate(operation)
             {
-                results.push(Box::pin(self.apply_with_parties(directory, operation, call)).await?);
+                results
+                    .push(Box::pin(self.apply_cross_shard_loan_security(directory, operation, call)).await?);
             } else {
                 results.extend(self.apply_authorized_agreements(directory, part.to_vec(), call).await?);
             }
@@ -155,13 +159,13 @@ impl Gateway {
     }
 
     /// Applies an operation on loan security, such as a guarantee, whose parties may be on other shards.
-    async fn apply_with_parties(
+    async fn apply_cross_shard_loan_security(
         &self,
         directory: &Directory,
         operation: &AgreementOrder,
         call: &CallContext,
     ) -> Result<wire::Result, ServeError> {
-        if let Some(status) = self.check_parties(operation, call).await? {
+        if let Some(status) = self.check_loan_security_parties(operation, call).await? {
             return Ok(status_to_wire_result(Status::Microfinance(status)));
         }
         let mut results = self.apply_authorized_agreements(directory, vec![operation.clone()], call).await?;
@@ -182,7 +186,7 @@ impl Gateway {
             return self.apply_on_all_shards(directory, &operations, call).await;
         }
         let mut rejections = self.rejections_by_parties(directory, &operations, call).await?;
-        let closing = self.closures_with_receivables(directory, &operations, call).await?;
+        let closing = self.closures_blocked_by_receivables(directory, &operations, call).await?;
         rejections.extend(closing.into_iter().map(|index| (index, Status::CustomerHasAReceivable)));
         rejections.extend(self.duplicate_decision_rejections(directory, &operations, call).await?);
         rejections.extend(self.duplicate_loan_id_rejections(directory, &operations, call).await?);
@@ -198,8 +202,12 @@ impl Gateway {
         let opens =
             |operation: &&AgreementOrder| matches!(operation.act, AgreementAction::OpenDeposit { .. });
         let dates = operations.iter().filter(opens).map(|operation| operation.effective_on);
-        self.open_first_day(directory, dates.into_iter().find(|on| *on != BusinessDate::default()), call)
-            .await?;
+        self.set_first_business_date(
+            directory,
+            dates.into_iter().find(|on| *on != BusinessDate::default()),
+            call,
+        )
+        .await?;
         let confirmed = self.debtors_of_existing_receivables(directory, &operations, call).await?;
         let route = |operation: AgreementOrder| {
             // Route to the shard that already has a receivable with this id, so that it reports the duplicate
@@ -215,14 +223,14 @@ impl Gateway {
         let sales: Vec<_> =
             sales.map(|(index, (group, operation))| (index, *group, operation.clone())).collect();
         let encode = |operations| AgreementCommand::Orders(operations).encode();
-        let mut results = self.submit_orders(operations, kind::AGREEMENTS, encode, call).await?;
+        let mut results = self.submit_routed_commands(operations, kind::AGREEMENTS, encode, call).await?;
         // If a split has happened meanwhile, the lookup may have missed customers who moved to the new shard,
         // so the caller must retry. On retry, each operation reports whether it was applied.
         if has_claims && self.context.router.directory().shards.len() != directory.shards.len() {
             return Err(ServeError::Busy);
         }
         if !sales.is_empty() && directory.shards.len() > 1 {
-            self.pay_for_sales(sales, &mut results, call).await?;
+            self.pay_for_receivable_sales(sales, &mut results, call).await?;
         }
         Ok(results)
     }
@@ -242,12 +250,12 @@ impl Gateway {
             self.apply_agreements(decisions, call).await?;
             return Err(rejection);
         }
-        let results = Box::pin(self.disburse_in_runs(&directory, &loans, call)).await;
-        self.settle_allowance(&results, call).await;
+        let results = Box::pin(self.disburse_in_sub_batches(&directory, &loans, call)).await;
+        self.settle_daily_allowance(&results, call).await;
         results
     }
 
-    async fn disburse_in_runs(
+    async fn disburse_in_sub_batches(
         &self,
         directory: &Directory,
         loans: &[DecidedLoan],
@@ -255,13 +263,13 @@ impl Gateway {
     ) -> Result<Vec<wire::Result>, ServeError> {
         let is_sharded = directory.shards.len() > 1;
         let runs =
-            if is_sharded { split_at_id_conflicts(loans, created_by_decided_loan) } else { vec![loans] };
+            if is_sharded { split_at_id_conflicts(loans, ids_created_by_decided_loan) } else { vec![loans] };
         let mut results = Vec::with_capacity(loans.len());
         for run in runs {
             let decisions: Vec<AgreementOrder> = run.iter().map(DecidedLoan::recorded).collect();
             let operations: Vec<LoanOrder> = run.iter().map(|loan| loan.order.clone()).collect();
             let mut rejections = self.duplicate_decision_rejections(directory, &decisions, call).await?;
-            let shards = self.check_and_route_loan_orders(&operations, call).await?;
+            let shards = self.check_and_route_loan_events(&operations, call).await?;
             for (index, (group, decision)) in shards.iter().zip(decisions).enumerate() {
                 // The loan exists on another customer's shard, which must not store this customer's decision.
                 if !rejections.contains_key(&index)
@@ -274,7 +282,7 @@ impl Gateway {
             }
             let routed = without_rejected(&rejections, shards.into_iter().zip(run.iter().cloned()).collect());
             let encode = |loans| AgreementCommand::Lend(loans).encode();
-            let applied = self.submit_orders(routed, kind::AGREEMENTS, encode, call).await?;
+            let applied = self.submit_routed_commands(routed, kind::AGREEMENTS, encode, call).await?;
             results.extend(insert_rejections(rejections, applied));
         }
         Ok(results)
@@ -299,8 +307,9 @@ impl Gateway {
         }
         if should_locate_by_home_shard(directory) {
             let wanted = ids.iter().map(|id| (*id, None)).collect();
-            let shards =
-                self.locate_owning_shards(directory, IdKind::Decision, wanted, &call.leaders_only()).await?;
+            let shards = self
+                .locate_owning_shards(directory, IdKind::Decision, wanted, &call.with_leader_only_reads())
+                .await?;
             for (position, id) in indexes.into_iter().zip(&ids) {
                 if let Some(holder) = shards.get(id)
                     && *holder != shard_for_agreement(directory, operations[position].account_id)?
@@ -311,8 +320,9 @@ impl Gateway {
             return Ok(rejections);
         }
         let query = ShardQuery::Report(wire::Command { json: Report::Decisions(ids).to_request_line() });
-        let found =
-            self.query_all_shards_and_decode::<wire::LoanDocuments>(&query, &call.leaders_only()).await?;
+        let found = self
+            .query_all_shards_and_decode::<wire::LoanDocuments>(&query, &call.with_leader_only_reads())
+            .await?;
         for (index, position) in indexes.into_iter().enumerate() {
             let has_decision =
                 |part: &wire::LoanDocuments| part.found.get(index).is_some_and(|one| one.json.is_some());
@@ -340,7 +350,7 @@ impl Gateway {
         for operation in operations {
             let per_shard = directory.shards.iter().map(|shard| (GroupId(shard.group), operation.clone()));
             let shard_result =
-                self.submit_orders(per_shard.collect(), kind::AGREEMENTS, encode, call).await?;
+                self.submit_routed_commands(per_shard.collect(), kind::AGREEMENTS, encode, call).await?;
             // A rejection takes precedence over success, and `created` over `exists`.
             let worst =
                 shard_result.into_iter().max_by_key(|shard_result| match shard_result.name.as_str() {

@@ -3,7 +3,9 @@
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
-use crate::node::router::gather::{IsResultDetermined, PendingShardRead, ShardResponses, require_all_parts};
+use crate::node::router::gather::{
+    IsResultDetermined, PendingShardRead, ShardResponses, require_all_shard_results,
+};
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use bytes::Bytes;
 use fen_access::Operation;
@@ -62,7 +64,7 @@ impl Gateway {
     ) -> Result<ShardResponses, ServeError> {
         let (shards, reads): (Vec<GroupId>, Vec<_>) =
             self.prepare_shard_reads(&shards, query, call).into_iter().unzip();
-        let responses = require_all_parts(join_all(reads).await)?;
+        let responses = require_all_shard_results(join_all(reads).await)?;
         Ok(shards.into_iter().zip(responses).collect())
     }
 
@@ -76,7 +78,7 @@ impl Gateway {
     }
 
     /// Queries all shards, but omits unresponsive ones if the other responses make the result certain.
-    pub(super) async fn query_until_certain(
+    pub(super) async fn query_shards_until_conclusive(
         &self,
         query: &ShardQuery,
         is_certain: IsResultDetermined<'_>,
@@ -157,7 +159,7 @@ impl Gateway {
             let response = self.read_shard(group, &make_query(ids), call).await?;
             Ok((indexes, peer_request::decode_message(response)?))
         });
-        require_all_parts(join_all(requests).await)
+        require_all_shard_results(join_all(requests).await)
     }
 
     pub(super) async fn lookup_accounts(
@@ -167,7 +169,7 @@ impl Gateway {
     ) -> Result<wire::Accounts, ServeError> {
         Self::set_audit_subject(|| describe_accounts(ids));
         let mut found = vec![wire::FoundAccount { account: None }; ids.ids.len()];
-        let parts = match self.accounts_at_cut(ids, call).await? {
+        let parts = match self.accounts_at_consistent_cut(ids, call).await? {
             Some(parts) => parts,
             None => self.query_home_shards::<wire::Accounts>(ids, ShardQuery::Accounts, call).await?,
         };
@@ -215,7 +217,7 @@ impl Gateway {
                 };
             }
         }
-        self.use_payer_ids(ids, &mut found, call).await?;
+        self.restore_payer_reservation_ids(ids, &mut found, call).await?;
         if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
             let is_out_of_scope = |found: &&mut wire::Position| {
                 found.account.is_some_and(|account| !scope.allows_ledger_and_product(account.ledger, 0))
@@ -227,7 +229,7 @@ impl Gateway {
 
     /// Replaces the payee-side ids of incoming cross-shard reservations with the payer's ids, which clients
     /// know and use to post or void them.
-    async fn use_payer_ids(
+    async fn restore_payer_reservation_ids(
         &self,
         ids: &wire::Ids,
         found: &mut [wire::Position],
@@ -322,7 +324,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Transfers, ServeError> {
         let directory = self.context.router.directory();
-        if !call.allows_replica_reads && !call.wants_internal && directory.may_have_clearing() {
+        if !call.allows_replica_reads && !call.wants_internal && directory.may_use_clearing_accounts() {
             let ids: Vec<TransferId> =
                 ids.ids.into_iter().map(|id| TransferId::new(records::wide(Some(id)))).collect();
             let found =
@@ -344,7 +346,7 @@ impl Gateway {
         let query = ShardQuery::Transfers(ids);
         let responses = match shards {
             Some(shards) => self.query_shards(shards.into_iter().collect(), &query, call).await?,
-            None => self.query_until_certain(&query, &has_all_transfers, call).await?,
+            None => self.query_shards_until_conclusive(&query, &has_all_transfers, call).await?,
         };
         for (_group, response) in responses {
             let part: wire::Transfers = peer_request::decode_message(response)?;
@@ -364,7 +366,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::LoanDocuments, ServeError> {
         let ids = ids.ids.into_iter().map(|id| records::wide(Some(id))).collect();
-        let found = self.run_visible_report(&Report::Loans(ids), call).await?.into_iter();
+        let found = self.run_report_filtered_by_grants(&Report::Loans(ids), call).await?.into_iter();
         let message = |found: Option<RawJson>| wire::FoundLoan { json: found.map(|document| document.0) };
         Ok(wire::LoanDocuments { found: found.map(message).collect() })
     }

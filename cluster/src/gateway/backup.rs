@@ -1,7 +1,7 @@
 //! Takes a consistent snapshot of all shards; `shard/snapshot.rs` explains why it is consistent. Before it is
 //! returned, the shards' parts are cross-checked (`cut.rs`), and an inconsistent snapshot is retaken.
 
-use super::clearing_check::{self, ClearingImbalances, CutsByShard};
+use super::clearing_check::{self, ClearingImbalances, ConsistentCutsByShard};
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::directory::DirectoryBackup;
 use crate::error::ServeError;
@@ -92,7 +92,10 @@ impl Gateway {
         Ok(wire::BackupReply { is_checked: true, faults: findings, ..reply })
     }
 
-    async fn take_snapshot(&self, deadline: Instant) -> Result<(wire::BackupReply, CutsByShard), ServeError> {
+    async fn take_snapshot(
+        &self,
+        deadline: Instant,
+    ) -> Result<(wire::BackupReply, ConsistentCutsByShard), ServeError> {
         let cached_directory = self.context.router.directory();
         if !cached_directory.is_initialised() {
             return Err(not_bootstrapped_error());
@@ -128,7 +131,7 @@ impl Gateway {
                 "shard {shard} is being created: retry when it is ready"
             )));
         }
-        let (mut parts, mut cuts) = (Vec::new(), CutsByShard::new());
+        let (mut parts, mut cuts) = (Vec::new(), ConsistentCutsByShard::new());
         for (group, finished) in shards.iter().zip(run_step(PictureMove::Finish, deadline).await?) {
             parts.push(wire::BackupPart { group: group.0, node: finished.leader.0 });
             cuts.push((*group, peer_request::decode_message(finished.bytes)?));

@@ -21,7 +21,7 @@ use tonic::{Request, Response, Status};
 type RpcReply<T> = Result<Response<T>, Status>;
 
 /// Describes a resource that no role limited to some ledgers may access.
-const DAILY_STANDING_INSTRUCTIONS: &str = "a day's standing instructions, which span all ledgers";
+const STANDING_INSTRUCTIONS_LABEL: &str = "a day's standing instructions, which span all ledgers";
 
 /// How much of the payment files a caller may see.
 enum FileVisibility {
@@ -203,7 +203,7 @@ impl Gateway {
             }
             BatchOrder::Begin { .. } => match self.caller_reading_scope(operation) {
                 Some(scope) if !scope.allows_file(0) => {
-                    Err(scope.out_of_scope_error(DAILY_STANDING_INSTRUCTIONS))
+                    Err(scope.out_of_scope_error(STANDING_INSTRUCTIONS_LABEL))
                 }
                 Some(_) | None => Ok(()),
             },
@@ -326,7 +326,7 @@ impl Gateway {
             // A day's file contains every instruction due that day, so a caller who closes the day only
             // learns whether any is due.
             if !self.has_role_for(Operation::CloseDay) {
-                return Err(scope.out_of_scope_error(DAILY_STANDING_INSTRUCTIONS));
+                return Err(scope.out_of_scope_error(STANDING_INSTRUCTIONS_LABEL));
             }
             visibility = FileVisibility::NamesOnly;
         }

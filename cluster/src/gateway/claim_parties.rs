@@ -5,7 +5,7 @@
 //! **Limits.** Changes between the query and the operation are not detected. A transfer with recourse is a
 //! promise to pay, but the limits and rules that apply to such a promise within one shard are not checked.
 
-use super::receivables::{new_holder, receivable_order_of};
+use super::receivables::{as_receivable_command, new_holder};
 use super::{CallContext, Gateway, malformed_response};
 use crate::directory::Directory;
 use crate::error::ServeError;
@@ -103,7 +103,7 @@ impl Gateway {
         let claims = || {
             let claims = operations.iter().enumerate();
             claims.filter_map(|(index, operation)| {
-                Some((index, operation.account_id, receivable_order_of(operation)?))
+                Some((index, operation.account_id, as_receivable_command(operation)?))
             })
         };
         let remote_holders = claims().flat_map(|(_, debtor, operation)| {
@@ -137,7 +137,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<ReceivableParties, ServeError> {
         let (agreements, deposits) = (Report::Rules(accounts.clone()), Report::Deposits(accounts));
-        let call = call.leaders_only();
+        let call = call.with_leader_only_reads();
         let (agreements, deposits) = try_join(
             self.collect_report_documents(&agreements, &call),
             self.collect_report_documents(&deposits, &call),

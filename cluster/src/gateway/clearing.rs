@@ -8,7 +8,7 @@
 //! If a shard's leader runs an earlier release, the shards are read twice instead. The posted sums of a
 //! clearing account never decrease, so a value that is equal in both reads was constant in between.
 
-use super::clearing_check::{AppliedSteps, CutsByShard};
+use super::clearing_check::{AppliedCrossShardSteps, ConsistentCutsByShard};
 use super::{CallContext, Gateway};
 use crate::error::ServeError;
 use crate::peer_request::{self, ShardQuery};
@@ -28,15 +28,15 @@ const CLEARING_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Maximum number of rounds to wait for cross-shard traffic to stop.
 const CLEARING_WAIT_ROUNDS_MAX: u32 = 20;
 /// Maximum number of attempts at a consistent cut of all shards while leaders change.
-const CUT_ATTEMPTS_MAX: u32 = 5;
+const CONSISTENT_CUT_ATTEMPTS_MAX: u32 = 5;
 /// Time limit for a consistent cut, from pausing the shards to resuming them.
-const CUT_TIMEOUT: Duration = Duration::from_secs(4);
+const CONSISTENT_CUT_TIMEOUT: Duration = Duration::from_secs(4);
 /// Maximum number of one-sided transfers to report.
 const ONE_SIDED_TRANSFERS_REPORTED_MAX: usize = 5;
 
-type ClearingPartsByShard = Vec<(GroupId, wire::ClearingPart)>;
+type ClearingTotalsByShard = Vec<(GroupId, wire::ClearingPart)>;
 
-fn not_compared_result(message: String) -> (u64, Vec<Finding>) {
+fn comparison_skipped_result(message: String) -> (u64, Vec<Finding>) {
     (0, vec![Finding::new(FindingCode::NotCompared, message)])
 }
 
@@ -48,17 +48,17 @@ impl Gateway {
     /// Returns the number of settled cross-shard transfers and the discrepancies found.
     pub(super) async fn verify_clearing(&self, call: &CallContext) -> (u64, Vec<Finding>) {
         let sum_failed = |error: &ServeError| {
-            not_compared_result(format!(
+            comparison_skipped_result(format!(
                 "cross-shard balances could not be summed; run verify again: {error}"
             ))
         };
         // Scan history before pausing any shard, so that only new records remain for the pause.
-        let first = match self.fetch_clearing_parts(call).await {
+        let first = match self.fetch_clearing_totals(call).await {
             Ok(first) => first,
             Err(error) => return sum_failed(&error),
         };
         if first.iter().any(|(_, part)| part.cut.is_none()) {
-            return self.verify_when_idle(call).await;
+            return self.verify_clearing_when_idle(call).await;
         }
         let mut attempts = 0;
         let (parts, applied_steps) = loop {
@@ -66,7 +66,7 @@ impl Gateway {
             match self.take_consistent_cut(call).await {
                 Ok(cut) => break cut,
                 Err(error)
-                    if attempts >= CUT_ATTEMPTS_MAX
+                    if attempts >= CONSISTENT_CUT_ATTEMPTS_MAX
                         || Instant::now() + CLEARING_RETRY_DELAY >= call.deadline =>
                 {
                     return sum_failed(&error);
@@ -76,7 +76,11 @@ impl Gateway {
         };
         let (count, imbalances) = reconcile_clearing_accounts(&parts, &applied_steps);
         let descriptions = self
-            .describe_one_sided(&parts, imbalances.iter().map(|(account, _)| *account).collect(), call)
+            .describe_one_sided_transfers(
+                &parts,
+                imbalances.iter().map(|(account, _)| *account).collect(),
+                call,
+            )
             .await;
         (
             count,
@@ -94,36 +98,42 @@ impl Gateway {
     async fn take_consistent_cut(
         &self,
         call: &CallContext,
-    ) -> Result<(ClearingPartsByShard, AppliedSteps), ServeError> {
+    ) -> Result<(ClearingTotalsByShard, AppliedCrossShardSteps), ServeError> {
         let cut_id = crate::node::identity::random_id();
-        let cut_deadline = call.deadline.min(Instant::now() + CUT_TIMEOUT);
+        let cut_deadline = call.deadline.min(Instant::now() + CONSISTENT_CUT_TIMEOUT);
         let cut_call =
             CallContext::with_timeout(Some(cut_deadline.saturating_duration_since(Instant::now())), false);
         let result = async {
             self.run_snapshot_step_on_shards(cut_id, PictureMove::StandStill, cut_deadline).await?;
-            let parts = self.fetch_clearing_parts(&cut_call).await?;
+            let parts = self.fetch_clearing_totals(&cut_call).await?;
             let cut = |(group, part): &(GroupId, wire::ClearingPart)| {
                 (*group, part.cut.clone().unwrap_or_default())
             };
             let applied_steps = self
-                .fetch_unacknowledged_steps(&parts.iter().map(cut).collect::<CutsByShard>(), &cut_call)
+                .fetch_unacknowledged_steps(
+                    &parts.iter().map(cut).collect::<ConsistentCutsByShard>(),
+                    &cut_call,
+                )
                 .await?;
             Ok::<_, ServeError>((parts, applied_steps))
         };
         let result = result.await;
-        let resumed =
-            self.run_snapshot_step_on_shards(cut_id, PictureMove::GoOn, Instant::now() + CUT_TIMEOUT).await;
+        let resumed = self
+            .run_snapshot_step_on_shards(cut_id, PictureMove::GoOn, Instant::now() + CONSISTENT_CUT_TIMEOUT)
+            .await;
         let (result, _) = (result?, resumed?);
         Ok(result)
     }
 
-    async fn verify_when_idle(&self, call: &CallContext) -> (u64, Vec<Finding>) {
+    async fn verify_clearing_when_idle(&self, call: &CallContext) -> (u64, Vec<Finding>) {
         let mut previous = None;
         for round in 1.. {
-            let mut current = match self.fetch_clearing_parts(call).await {
+            let mut current = match self.fetch_clearing_totals(call).await {
                 Ok(current) => current,
                 Err(error) => {
-                    return not_compared_result(format!("cross-shard balances could not be summed: {error}"));
+                    return comparison_skipped_result(format!(
+                        "cross-shard balances could not be summed: {error}"
+                    ));
                 }
             };
             // The cut's clock advances even when nothing else changes, so exclude it from the comparison.
@@ -132,7 +142,8 @@ impl Gateway {
             }
             let is_idle = current.iter().all(|(_, part)| part.under_way == 0);
             if is_idle && previous.as_ref() == Some(&current) {
-                let (count, imbalances) = reconcile_clearing_accounts(&current, &AppliedSteps::new());
+                let (count, imbalances) =
+                    reconcile_clearing_accounts(&current, &AppliedCrossShardSteps::new());
                 return (count, imbalances.into_iter().map(|(_, error)| unbalanced_finding(error)).collect());
             }
             previous = Some(current);
@@ -143,10 +154,10 @@ impl Gateway {
         }
         let message = "cross-shard balances could not be compared because transfers were always in flight: retry \
              when the payment rate is lower";
-        not_compared_result(message.to_owned())
+        comparison_skipped_result(message.to_owned())
     }
 
-    async fn fetch_clearing_parts(&self, call: &CallContext) -> Result<ClearingPartsByShard, ServeError> {
+    async fn fetch_clearing_totals(&self, call: &CallContext) -> Result<ClearingTotalsByShard, ServeError> {
         let responses = self.query_all_shards(&ShardQuery::Clearing, call).await?;
         let part =
             |(group, response): (GroupId, bytes::Bytes)| Ok((group, peer_request::decode_message(response)?));
@@ -155,9 +166,9 @@ impl Gateway {
 
     /// Describes transfers of the given clearing accounts that exist on only one side, based on the most
     /// recent records.
-    async fn describe_one_sided(
+    async fn describe_one_sided_transfers(
         &self,
-        parts: &ClearingPartsByShard,
+        parts: &ClearingTotalsByShard,
         accounts: BTreeSet<u128>,
         call: &CallContext,
     ) -> Vec<String> {
@@ -178,7 +189,7 @@ impl Gateway {
             let pages = responses
                 .into_iter()
                 .filter_map(|(_, response)| peer_request::decode_message::<wire::Transfers>(response).ok());
-            let candidates = find_one_sided(account, &pages.collect::<Vec<_>>(), parts);
+            let candidates = find_one_sided_transfers(account, &pages.collect::<Vec<_>>(), parts);
             // The two sides record a transfer at different times, so its counterpart may be older than the
             // scanned records.
             let ids = candidates
@@ -225,10 +236,10 @@ impl OneSidedTransfer {
 }
 
 /// Returns the transfers of a clearing account that were debited but never credited, or vice versa.
-fn find_one_sided(
+fn find_one_sided_transfers(
     account: u128,
     pages: &[wire::Transfers],
-    parts: &ClearingPartsByShard,
+    parts: &ClearingTotalsByShard,
 ) -> Vec<OneSidedTransfer> {
     let (source, target) = clearing_account_shards(account);
     let (mut sent, mut arrived) = (BTreeMap::new(), BTreeMap::new());
@@ -293,8 +304,8 @@ fn format_time(timestamp: u64) -> String {
 /// one side but not yet acknowledged to the other. Returns the number of settled transfers and the
 /// discrepancies per account.
 fn reconcile_clearing_accounts(
-    parts: &ClearingPartsByShard,
-    applied_steps: &AppliedSteps,
+    parts: &ClearingTotalsByShard,
+    applied_steps: &AppliedCrossShardSteps,
 ) -> (u64, Vec<(u128, String)>) {
     #[derive(Default)]
     struct ClearingAccountSides {
@@ -385,7 +396,7 @@ mod tests {
         let check = |source, target| {
             reconcile_clearing_accounts(
                 &vec![(GroupId(1), source), (GroupId(2), target)],
-                &AppliedSteps::new(),
+                &AppliedCrossShardSteps::new(),
             )
         };
         let (none, sent) = ((0, 0), part(0, 9, (2, 7), (0, 0)));
@@ -398,7 +409,7 @@ mod tests {
             (GroupId(2), part(4, 0, none, (1, 3))),
             (GroupId(3), part(5, 0, none, (1, 4))),
         ];
-        let settled = reconcile_clearing_accounts(&parts, &AppliedSteps::new());
+        let settled = reconcile_clearing_accounts(&parts, &AppliedCrossShardSteps::new());
         assert_eq!(settled, (2, Vec::new()), "the payee may have moved to another shard");
     }
 
@@ -431,7 +442,7 @@ mod tests {
                 transfer(leg(7), 0, (account, 1124), TransferFlags::NONE),
             ],
         };
-        let found = find_one_sided(account, &[source, target], &ClearingPartsByShard::new());
+        let found = find_one_sided_transfers(account, &[source, target], &ClearingTotalsByShard::new());
         let message = "shard 1 has credited 77 to account 1124 at 2025-12-20T07:53:46Z, and shard 2 has no debit for it";
         assert_eq!(found.iter().map(|candidate| &*candidate.message).collect::<Vec<_>>(), [message]);
         let debit = transfer(leg(7), 0, (1122, account), TransferFlags::TO_OTHER_SHARD).transfer.unwrap();

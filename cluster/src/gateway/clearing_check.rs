@@ -20,17 +20,17 @@ use std::collections::BTreeMap;
 pub(super) type ClearingImbalances = BTreeMap<u128, (u128, u128)>;
 
 /// The ids and amounts of the records that show that the other side has applied a step.
-pub(super) type AppliedSteps = BTreeMap<u128, u128>;
+pub(super) type AppliedCrossShardSteps = BTreeMap<u128, u128>;
 
 /// Each shard's cut, by group id.
-pub(super) type CutsByShard = Vec<(GroupId, wire::PictureCut)>;
+pub(super) type ConsistentCutsByShard = Vec<(GroupId, wire::PictureCut)>;
 
 impl Gateway {
     /// Returns the clearing accounts that do not balance, or `None` if a shard's leader runs a release that
     /// does not report cuts.
     pub(super) async fn find_imbalances_in_cuts(
         &self,
-        cuts: &CutsByShard,
+        cuts: &ConsistentCutsByShard,
         call: &CallContext,
     ) -> Result<Option<ClearingImbalances>, ServeError> {
         if cuts.iter().any(|(_, cut)| cut.clock == 0) {
@@ -42,12 +42,12 @@ impl Gateway {
     /// Returns the steps that were applied but not yet acknowledged to the requesting side.
     pub(super) async fn fetch_unacknowledged_steps(
         &self,
-        cuts: &CutsByShard,
+        cuts: &ConsistentCutsByShard,
         call: &CallContext,
-    ) -> Result<AppliedSteps, ServeError> {
+    ) -> Result<AppliedCrossShardSteps, ServeError> {
         let steps = || cuts.iter().flat_map(|(_, cut)| &cut.steps);
         let record_ids: Vec<wire::Uint128> = steps().filter_map(|step| step.record).collect();
-        let mut applied_steps = AppliedSteps::new();
+        let mut applied_steps = AppliedCrossShardSteps::new();
         for (group, cut) in cuts {
             for ids in record_ids.chunks(EVENTS_MAX) {
                 let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids: ids.to_vec() }));
@@ -68,7 +68,7 @@ impl Gateway {
     }
 }
 
-fn find_imbalances(cuts: &CutsByShard, applied: &AppliedSteps) -> ClearingImbalances {
+fn find_imbalances(cuts: &ConsistentCutsByShard, applied: &AppliedCrossShardSteps) -> ClearingImbalances {
     let mut sides = ClearingImbalances::new();
     let mut add = |account, sent: u128, arrived: u128| {
         let sum = sides.entry(records::wide(account)).or_default();

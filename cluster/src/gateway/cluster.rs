@@ -205,7 +205,7 @@ async_service! {
 
         async fn list_lost(&self, request: Request<wire::LostRequest>) -> RpcReply<wire::LostReply> {
             let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(self.lost_changes(request.into_inner(), &call).await.map_err(to_grpc_status)?))
+            Ok(Response::new(self.list_changes_lost_in_failover(request.into_inner(), &call).await.map_err(to_grpc_status)?))
         }
 
         async fn access(&self, request: Request<wire::AccessRequest>) -> RpcReply<wire::AccessReply> {
@@ -295,9 +295,9 @@ impl Gateway {
             DirectoryChange::Join { node, entry } | DirectoryChange::Replace { node, entry, .. } => {
                 context.check_reachable_and_compatible(&node_entry_to_wire(*node, entry), deadline).await
             }
-            DirectoryChange::Remove { .. } => context.check_supports_leaving().map_err(Into::into),
+            DirectoryChange::Remove { .. } => context.check_supports_node_removal().map_err(Into::into),
             DirectoryChange::Readdress { node, entry } => {
-                context.check_supports_leaving()?;
+                context.check_supports_node_removal()?;
                 context.check_address_change(&node_entry_to_wire(*node, entry), deadline).await
             }
             DirectoryChange::Move { to, .. } => context.check_member_reachable(*to, deadline).await,

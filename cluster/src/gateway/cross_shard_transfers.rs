@@ -24,7 +24,7 @@ const POST_OR_VOID: TransferFlags =
 
 /// How long a lookup that has found every id waits for the other shards, so that an id which was used twice
 /// gives the same record each time.
-const LOOKUP_GRACE: Duration = Duration::from_millis(100);
+const DUPLICATE_ID_LOOKUP_WAIT: Duration = Duration::from_millis(100);
 
 fn malformed_response() -> ServeError {
     ServeError::Unavailable("malformed response from a shard".to_owned())
@@ -38,7 +38,7 @@ async fn lookup_records(
 ) -> Result<Vec<Option<Transfer>>, ServeError> {
     // A payment is reported by the payer's shard, once the payee's shard has acknowledged it.
     let is_payers = |record: &Transfer| !record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
-    let found = search_transfers(router, ids, is_payers, LOOKUP_GRACE, deadline).await?;
+    let found = search_transfers(router, ids, is_payers, DUPLICATE_ID_LOOKUP_WAIT, deadline).await?;
     Ok(found
         .into_iter()
         .map(|matches: TransferMatchesByShard| matches.into_values().find(is_payers))
@@ -68,7 +68,7 @@ pub(super) async fn lookup_transfers(
         if !has_leg(&record) {
             return Some(to_submitted_transfer(&record));
         }
-        legs.get(&leg_of(&record)).map(|leg| merge_with_leg(&record, leg))
+        legs.get(&leg_of(&record)).map(|leg| merge_with_payee_leg(&record, leg))
     };
     Ok(found.into_iter().map(|record| record.and_then(to_client_view)).collect())
 }
@@ -81,7 +81,7 @@ pub(super) fn to_client_transfer(message: wire::Transfer) -> Option<wire::Transf
 }
 
 /// Merges a reservation, or its post or void, on the source with the fields that only the leg has.
-fn merge_with_leg(record: &Transfer, leg: &Transfer) -> Transfer {
+fn merge_with_payee_leg(record: &Transfer, leg: &Transfer) -> Transfer {
     let credit_account_id = leg.credit_account_id;
     if record.flags.intersects(POST_OR_VOID) {
         return Transfer { credit_account_id, ..*record };

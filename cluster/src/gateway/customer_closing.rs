@@ -14,7 +14,7 @@ use fen_json::receivables::ReceivableResponse;
 use fen_json::report::Report;
 
 /// Returns the customer's account if the command closes a customer.
-fn closing_customer_account(order: &AgreementOrder) -> Option<AccountId> {
+fn account_of_customer_closure(order: &AgreementOrder) -> Option<AccountId> {
     let AgreementAction::SetCustomer(record) = &order.act else { return None };
     (record.state == CustomerState::Closed).then_some(order.account_id)
 }
@@ -22,7 +22,7 @@ fn closing_customer_account(order: &AgreementOrder) -> Option<AccountId> {
 impl Gateway {
     /// Returns the indices of commands that would close a customer who holds a share of a receivable on any
     /// shard.
-    pub(super) async fn closures_with_receivables(
+    pub(super) async fn closures_blocked_by_receivables(
         &self,
         directory: &Directory,
         orders: &[AgreementOrder],
@@ -35,10 +35,13 @@ impl Gateway {
         for (index, account) in orders
             .iter()
             .enumerate()
-            .filter_map(|(index, order)| Some((index, closing_customer_account(order)?)))
+            .filter_map(|(index, order)| Some((index, account_of_customer_closure(order)?)))
         {
             let receivables = self
-                .collect_report_documents(&Report::AccountReceivables(account), &call.leaders_only())
+                .collect_report_documents(
+                    &Report::AccountReceivables(account),
+                    &call.with_leader_only_reads(),
+                )
                 .await?;
             let name = account.to_string();
             let is_holder = |json: &String| {

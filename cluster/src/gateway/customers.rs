@@ -15,7 +15,7 @@ use fen_access::request::AccessReply;
 use fen_access::{AccessDenial, Operation};
 use fen_api::wire;
 use fen_book::{Account, AccountOpening};
-use fen_customers::{ClusterRequest, CustomerMatches, CustomerReply, CustomerRequest};
+use fen_customers::{ClusterCustomerRequest, CustomerMatches, CustomerReply, CustomerRequest};
 use fen_ledger::lookup::customer_of;
 use futures_util::future::try_join_all;
 use serde::Deserialize as _;
@@ -66,7 +66,7 @@ impl Gateway {
         json: Value,
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
-        if let Ok(request) = ClusterRequest::deserialize(&json) {
+        if let Ok(request) = ClusterCustomerRequest::deserialize(&json) {
             return self.search_or_export(request, call).await.map(AccessReply::Customers);
         }
         let request: CustomerRequest =
@@ -134,14 +134,14 @@ impl Gateway {
 
     async fn search_or_export(
         &self,
-        request: ClusterRequest,
+        request: ClusterCustomerRequest,
         call: &CallContext,
     ) -> Result<Value, ServeError> {
         match request {
-            ClusterRequest::Search { text, limit } => {
+            ClusterCustomerRequest::Search { text, limit } => {
                 Ok(json!(self.search_customers(text, limit, call).await?))
             }
-            ClusterRequest::Export(cursor) => {
+            ClusterCustomerRequest::Export(cursor) => {
                 self.authorize_current_caller(Operation::BackUp)?;
                 Self::set_audit_subject(|| describe_request_subject(&CustomerRequest::Copy(cursor)));
                 let page = self.context.export_customers(cursor, call.deadline).await?;
@@ -191,7 +191,7 @@ impl Gateway {
 
     /// Returns a request for approval if a command opens an account that would reveal a customer's details to
     /// the caller.
-    pub(super) async fn check_revealed_customers(
+    pub(super) async fn check_customer_data_exposure(
         &self,
         content: &CommandContent<'_>,
         call: &CallContext,

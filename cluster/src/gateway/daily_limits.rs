@@ -10,8 +10,8 @@
 
 use super::event_outcomes::{EventOutcome, EventOutcomes};
 use super::{CallContext, Gateway, malformed_response};
-use crate::command_subjects::{self, MovedAmount, OrderDetails, ReservationDetails};
-use crate::directory::command_content::{CommandContent, GatewayFacts};
+use crate::command_subjects::{self, LoanEventDetails, MovedAmount, ReservationDetails};
+use crate::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
 use crate::directory::{Directory, batch_split};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -41,7 +41,7 @@ fn sum_daily_totals<'a>(events: impl Iterator<Item = &'a DailyTotal>) -> Vec<Dai
 
 /// For a retried command: keeps the allowance for its posts of reservations consumed, whatever the outcome,
 /// because it is no longer known how much of the posted amounts came from the user's own reservations.
-fn keep_posted_amounts_reserved(events: &mut [Vec<DailyTotal>], moved: &[Vec<MovedAmount>]) {
+fn keep_allowance_for_retried_posts(events: &mut [Vec<DailyTotal>], moved: &[Vec<MovedAmount>]) {
     for (event, moved) in events.iter_mut().zip(moved) {
         if moved.iter().any(|(_, kind, _)| *kind == DailyTotalKind::Posted) {
             event.clear();
@@ -59,7 +59,7 @@ impl Gateway {
         (principal, approval): (&Principal, ApprovalRole),
         call: &CallContext,
     ) -> Result<(Result<(), AccessDenial>, Option<DailyAllowance>), ServeError> {
-        let mut facts = GatewayFacts::from_directory(directory);
+        let mut facts = GatewayAuthorisationFacts::from_directory(directory);
         let has_daily_limits = Behaviour::new(directory.behaviour).enforces_daily_limits();
         let has_limit = has_daily_limits
             && directory
@@ -74,11 +74,12 @@ impl Gateway {
         // could have approved it.
         let is_approval = has_daily_limits && approval == ApprovalRole::Checker;
         if totals_shard.is_some() || is_approval {
-            self.look_up_details(content, &mut facts, call).await?;
+            self.look_up_authorisation_facts(content, &mut facts, call).await?;
         }
         if let Some(only) = first.filter(|_| is_approval && has_limit && totals_shard.is_none()) {
-            facts.moved =
-                self.fetch_daily_limit_usage(only, directory.access.person_of(principal), call).await?;
+            facts.moved = self
+                .fetch_daily_limit_usage(only, directory.access.resolve_person_alias(principal), call)
+                .await?;
         }
         let Some(totals_shard) = totals_shard else {
             return Ok((content.authorise(&facts.authoriser_for(Some(principal), approval)), None));
@@ -87,7 +88,8 @@ impl Gateway {
         if moved.iter().flatten().all(|(_, _, amount)| *amount == 0) {
             return Ok((content.authorise(&facts.authoriser_for(Some(principal), approval)), None));
         }
-        let (user, command) = (directory.access.person_of(principal).clone(), content.fingerprint());
+        let (user, command) =
+            (directory.access.resolve_person_alias(principal).clone(), content.fingerprint());
         // Serialise the user's calls on this node, so that only calls on other nodes force a recheck.
         let guard = timeout_at(call.deadline, self.context.access.lock_daily_totals(&user)).await;
         let mut cached_totals = guard.map_err(|_elapsed| ServeError::Busy)?;
@@ -115,12 +117,12 @@ impl Gateway {
                 amounts: sum_daily_totals(events.iter().flatten()),
             };
             let DailyLimitResponse { outcome, sums } =
-                self.submit_sum_command(totals_shard, &reserve_command, call).await?;
+                self.submit_daily_limit_command(totals_shard, &reserve_command, call).await?;
             *cached_totals = sums;
             if outcome != DailyLimitOutcome::Changed {
                 let is_repeated = outcome == DailyLimitOutcome::Before;
                 if is_repeated {
-                    keep_posted_amounts_reserved(&mut events, &moved);
+                    keep_allowance_for_retried_posts(&mut events, &moved);
                 }
                 return Ok((
                     Ok(()),
@@ -139,7 +141,7 @@ impl Gateway {
 
     /// Releases the amounts that were reserved for the caller's command but not moved, once its response
     /// arrives. Without a response the outcome is unknown, so they stay reserved.
-    pub(super) async fn settle_allowance<T: EventOutcomes>(
+    pub(super) async fn settle_daily_allowance<T: EventOutcomes>(
         &self,
         result: &Result<T, ServeError>,
         call: &CallContext,
@@ -150,7 +152,7 @@ impl Gateway {
             Ok(response) => {
                 // After a retry, an existing event may be the work of an earlier attempt.
                 let counts_existing = allowed.is_retry || caller.was_retried();
-                self.adjust_allowance(allowed, &response.outcomes(), counts_existing, call).await;
+                self.adjust_daily_allowance(allowed, &response.outcomes(), counts_existing, call).await;
             }
             Err(
                 ServeError::Rejected(_)
@@ -158,20 +160,20 @@ impl Gateway {
                 | ServeError::NeedsApproval(_)
                 | ServeError::AwaitingApproval { .. }
                 | ServeError::DiskFull(_),
-            ) if !caller.was_retried() => self.release_allowance(Some(allowed), call).await,
+            ) if !caller.was_retried() => self.release_daily_allowance(Some(allowed), call).await,
             Err(_) => {}
         }
     }
 
     /// Releases the amounts reserved for a command that failed as a whole, unless a shard or an earlier
     /// attempt may have executed a part of it.
-    pub(super) async fn release_allowance(&self, allowed: Option<DailyAllowance>, call: &CallContext) {
+    pub(super) async fn release_daily_allowance(&self, allowed: Option<DailyAllowance>, call: &CallContext) {
         if let Some(allowed) = allowed.filter(|allowed| !allowed.is_retry && !allowed.is_executed) {
-            self.adjust_allowance(allowed, &[], false, call).await;
+            self.adjust_daily_allowance(allowed, &[], false, call).await;
         }
     }
 
-    async fn adjust_allowance(
+    async fn adjust_daily_allowance(
         &self,
         allowed: DailyAllowance,
         outcomes: &[EventOutcome],
@@ -213,7 +215,7 @@ impl Gateway {
         let Some(totals_shard) = first else { return Ok(()) };
         let release =
             DailyLimitCommand::Return { person: person.clone(), command: command.clone(), amounts: unused };
-        let mut reply = self.submit_sum_command(totals_shard, &release, call).await?;
+        let mut reply = self.submit_daily_limit_command(totals_shard, &release, call).await?;
         let mut must_charge = reply.outcome == DailyLimitOutcome::Before && !created.is_empty();
         while must_charge {
             let charge = DailyLimitCommand::Allow {
@@ -222,13 +224,13 @@ impl Gateway {
                 known: reply.sums,
                 amounts: created.clone(),
             };
-            reply = self.submit_sum_command(totals_shard, &charge, call).await?;
+            reply = self.submit_daily_limit_command(totals_shard, &charge, call).await?;
             must_charge = reply.outcome == DailyLimitOutcome::Changed;
         }
         Ok(())
     }
 
-    async fn submit_sum_command(
+    async fn submit_daily_limit_command(
         &self,
         totals_shard: GroupId,
         command: &DailyLimitCommand,
@@ -249,16 +251,16 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<DailyTotal>, ServeError> {
         let request = ShardQuery::AllowedToday(wire::Command { json: user.to_string() });
-        let response = self.read_shard(totals_shard, &request, &call.leaders_only()).await?;
+        let response = self.read_shard(totals_shard, &request, &call.with_leader_only_reads()).await?;
         serde_json::from_slice(&response).map_err(|_| malformed_response())
     }
 
     /// Looks up the details that a command leaves to the ledger: the owner of a loan, and the amount due or
     /// reserved.
-    pub(super) async fn look_up_details(
+    pub(super) async fn look_up_authorisation_facts(
         &self,
         content: &CommandContent<'_>,
-        facts: &mut GatewayFacts<'_>,
+        facts: &mut GatewayAuthorisationFacts<'_>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
         match content {
@@ -290,13 +292,13 @@ impl Gateway {
     async fn look_up_reservations(
         &self,
         (record_kind, bytes): (u16, &[u8]),
-        facts: &mut GatewayFacts<'_>,
+        facts: &mut GatewayAuthorisationFacts<'_>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
         if command_subjects::posted_reservation_ids(record_kind, bytes).is_empty() {
             return Ok(());
         }
-        let (directory, call) = (facts.directory, &call.leaders_only());
+        let (directory, call) = (facts.directory, &call.with_leader_only_reads());
         let parts = if record_kind == book::END_CHAINS {
             let routes = self.route_chain_ends(directory, bytes, call).await?;
             batch_split::split_chain_ends_by_shard(directory, bytes, &routes.found)
@@ -322,7 +324,7 @@ impl Gateway {
                 if facts
                     .reservations
                     .get(&pending)
-                    .is_none_or(|other| other.amount_without_chain().1 < details.amount_without_chain().1)
+                    .is_none_or(|other| other.own_reserved_amount().1 < details.own_reserved_amount().1)
                 {
                     facts.reservations.insert(pending, details);
                 }
@@ -334,14 +336,14 @@ impl Gateway {
     async fn look_up_loan_events(
         &self,
         orders: &[LoanOrder],
-        facts: &mut GatewayFacts<'_>,
+        facts: &mut GatewayAuthorisationFacts<'_>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let command = LoanCommand::Orders(orders.to_vec()).encode();
         let request = ShardQuery::Details(wire::LoanBatch { command });
         let shards = self.shards_for_loan_events(orders, call).await?;
-        for (_group, response) in self.query_shards(shards, &request, &call.leaders_only()).await? {
-            let part: Vec<OrderDetails> =
+        for (_group, response) in self.query_shards(shards, &request, &call.with_leader_only_reads()).await? {
+            let part: Vec<LoanEventDetails> =
                 serde_json::from_slice(&response).map_err(|_| malformed_response())?;
             for (order, details) in orders.iter().zip(part).filter(|(_, details)| details.ledger != 0) {
                 facts.loans.insert(order.id, details);
@@ -355,11 +357,11 @@ impl Gateway {
     async fn was_already_applied(
         &self,
         content: &CommandContent<'_>,
-        facts: &GatewayFacts<'_>,
+        facts: &GatewayAuthorisationFacts<'_>,
         (principal, approval): (&Principal, ApprovalRole),
         call: &CallContext,
     ) -> Result<bool, ServeError> {
-        let without_totals = GatewayFacts { moved: Vec::new(), ..facts.clone() };
+        let without_totals = GatewayAuthorisationFacts { moved: Vec::new(), ..facts.clone() };
         if content.authorise(&without_totals.authoriser_for(Some(principal), approval)).is_err() {
             return Ok(false);
         }
@@ -375,8 +377,9 @@ impl Gateway {
                 let ids: BTreeSet<u128> = orders.iter().map(|order| order.id).collect();
                 let request = ShardQuery::LoansHere(super::execute::to_wire_ids(ids.iter().copied()));
                 let mut found = BTreeSet::new();
-                for (_group, local_ids) in
-                    self.query_all_shards_and_decode::<wire::Ids>(&request, &call.leaders_only()).await?
+                for (_group, local_ids) in self
+                    .query_all_shards_and_decode::<wire::Ids>(&request, &call.with_leader_only_reads())
+                    .await?
                 {
                     found.extend(local_ids.ids.into_iter().map(|id| records::wide(Some(id))));
                 }

@@ -11,13 +11,13 @@ mod terms;
 pub(super) use terms::effects_of_grant;
 
 use super::{CallContext, Gateway};
-use crate::command_subjects::{CommandFacts as _, classify_loan_event, iter_packed_records};
-use crate::directory::command_content::{CommandContent, DESCRIBED_EVENTS_MAX, GatewayFacts};
+use crate::command_subjects::{AuthorisationFacts as _, classify_loan_event, iter_packed_records};
+use crate::directory::command_content::{CommandContent, DESCRIBED_EVENTS_MAX, GatewayAuthorisationFacts};
 use crate::error::ServeError;
 use crate::gateway::reading_scope::loan_ledger_and_product;
-use crate::gateway::receivables::{receivable_order_of, referenced_accounts};
+use crate::gateway::receivables::{as_receivable_command, referenced_accounts};
 use crate::shard::kind;
-use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCoverage};
+use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult};
 use fen_access::request::ProposalEffect;
 use fen_api::{records as packed, wire};
 use fen_book::agreement::command::AgreementAction;
@@ -88,7 +88,7 @@ impl AffectedObjects {
             CommandContent::Agreements(orders) => {
                 all.accounts.extend(orders.iter().flat_map(referenced_accounts).map(AccountId::get));
                 all.agreement_accounts.extend(orders.iter().map(|order| order.account_id.get()));
-                let receivable_orders = orders.iter().filter_map(receivable_order_of);
+                let receivable_orders = orders.iter().filter_map(as_receivable_command);
                 all.receivables.extend(receivable_orders.map(|order| order.receivable_id));
             }
             CommandContent::Product(product) => {
@@ -132,7 +132,7 @@ fn owed_today(loan: &Value) -> i128 {
 }
 
 /// Returns an account's balance from its owner's point of view.
-fn owner_balance(account: &wire::Account) -> i128 {
+fn balance_from_owner_view(account: &wire::Account) -> i128 {
     let signed = |amount| i128::try_from(packed::wide(amount)).unwrap_or(i128::MAX);
     signed(account.credits_posted).saturating_sub(signed(account.debits_posted))
 }
@@ -142,7 +142,7 @@ fn format_amount(ledger: u32, amount: i128) -> String {
 }
 
 /// Returns the effect of opening an account.
-fn opening_effect(account: &Account, limit: u128) -> ProposalEffect {
+fn account_opening_effect(account: &Account, limit: u128) -> ProposalEffect {
     let ledger = account.ledger.get();
     let is_limited = account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
     let limit = || format_amount(ledger, i128::try_from(limit).unwrap_or(i128::MAX));
@@ -199,7 +199,7 @@ impl VisibleAccountsAndLoans {
 
     /// Returns an account's balance after these changes.
     fn balance_after_changes(&self, account: u128, changes: &BTreeMap<u128, i128>) -> i128 {
-        let current = self.accounts.get(&account).map_or(0, |(account, _)| owner_balance(account));
+        let current = self.accounts.get(&account).map_or(0, |(account, _)| balance_from_owner_view(account));
         current.saturating_add(changes.get(&account).copied().unwrap_or(0))
     }
 
@@ -207,7 +207,7 @@ impl VisibleAccountsAndLoans {
     fn balance_effects(&self, changes: &BTreeMap<u128, i128>) -> Vec<ProposalEffect> {
         let effect = |(id, change): (&u128, &i128)| {
             let (account, _) = self.accounts.get(id)?;
-            let before = owner_balance(account);
+            let before = balance_from_owner_view(account);
             Some(ProposalEffect {
                 what: account_label(*id),
                 before: format_amount(account.ledger, before),
@@ -222,7 +222,7 @@ impl VisibleAccountsAndLoans {
         match content {
             CommandContent::Records(kind::SET_LIMITS, bytes) => {
                 let changes = iter_packed_records::<LimitChange>(bytes);
-                changes.filter_map(|change| self.limit_effect(&change)).collect()
+                changes.filter_map(|change| self.limit_change_effect(&change)).collect()
             }
             CommandContent::Records(kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES, bytes) => {
                 self.payment_effects(bytes)
@@ -235,9 +235,9 @@ impl VisibleAccountsAndLoans {
             }
             CommandContent::Records(kind::CREATE_ACCOUNTS, bytes) => {
                 let opened = iter_packed_records::<Account>(bytes);
-                opened.map(|account| opening_effect(&account, 0)).collect()
+                opened.map(|account| account_opening_effect(&account, 0)).collect()
             }
-            CommandContent::Records(kind::OPEN_ACCOUNTS, bytes) => self.opening_effects(bytes),
+            CommandContent::Records(kind::OPEN_ACCOUNTS, bytes) => self.account_opening_effects(bytes),
             CommandContent::Records(..)
             | CommandContent::Product(_)
             | CommandContent::DepositProduct(_)
@@ -246,10 +246,10 @@ impl VisibleAccountsAndLoans {
     }
 
     /// Returns the effects of opening accounts, including those on the contra accounts that fund them.
-    fn opening_effects(&self, bytes: &[u8]) -> Vec<ProposalEffect> {
+    fn account_opening_effects(&self, bytes: &[u8]) -> Vec<ProposalEffect> {
         let (mut effects, mut changes) = (Vec::new(), BTreeMap::new());
         for new in iter_packed_records::<AccountOpening>(bytes) {
-            effects.push(opening_effect(&new.account, new.limit.get()));
+            effects.push(account_opening_effect(&new.account, new.limit.get()));
             let amount = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
             let change = amount(new.opening_debit).saturating_sub(amount(new.opening_credit));
             let sum = changes.entry(new.contra_account_id.get()).or_insert(0_i128);
@@ -259,7 +259,7 @@ impl VisibleAccountsAndLoans {
         effects
     }
 
-    fn limit_effect(&self, change: &LimitChange) -> Option<ProposalEffect> {
+    fn limit_change_effect(&self, change: &LimitChange) -> Option<ProposalEffect> {
         let (account, limit) = self.accounts.get(&change.account_id.get())?;
         let format_limit =
             |limit| format!("{} {}", unsigned_money(account.ledger, limit), currency(account.ledger));
@@ -343,7 +343,7 @@ impl VisibleAccountsAndLoans {
 impl Gateway {
     /// Looks up the objects that commands affect, with the caller's permissions. Anything unavailable is
     /// omitted.
-    pub(super) async fn look_up_subjects(
+    pub(super) async fn look_up_affected_objects(
         &self,
         subjects: &[AffectedObjects],
         call: &CallContext,
@@ -442,7 +442,7 @@ impl Gateway {
     /// Returns an object that a command references outside the scope of the caller's roles, in cases where
     /// only a lookup can determine that. The command can then be rejected immediately rather than after its
     /// approval.
-    pub(super) async fn find_out_of_scope(
+    pub(super) async fn find_out_of_scope_object(
         &self,
         content: &CommandContent<'_>,
         permissions: &EffectivePermissions,
@@ -475,7 +475,7 @@ impl Gateway {
                 let (ledger, product) = loan_ledger_and_product(&directory, document);
                 let coverage = permissions
                     .covers(permission, &EventAttributes { ledger, product, ..EventAttributes::default() });
-                matches!(coverage, ScopeCoverage::LedgerOutOfScope | ScopeCoverage::ProductOutOfScope)
+                matches!(coverage, ScopeCheckResult::LedgerOutOfScope | ScopeCheckResult::ProductOutOfScope)
             };
             let mut loans = subjects.loans.iter().zip(&found.found);
             if let Some((loan, _)) = loans.find(|(_, found)| found.json.as_ref().is_none_or(is_out_of_scope))
@@ -490,7 +490,7 @@ impl Gateway {
         let found = self.lookup_positions(&request, call).await?;
         let is_out_of_scope = |account: &wire::Account| {
             let touched = EventAttributes { ledger: account.ledger, ..EventAttributes::default() };
-            permissions.covers(permission, &touched) == ScopeCoverage::LedgerOutOfScope
+            permissions.covers(permission, &touched) == ScopeCheckResult::LedgerOutOfScope
         };
         let mut accounts = subjects.accounts.iter().zip(&found.found);
         let out_of_scope = accounts.find(|(_, found)| found.account.as_ref().is_none_or(is_out_of_scope));
@@ -513,11 +513,12 @@ impl Gateway {
         if !needs_lookup || content.event_count() > DESCRIBED_EVENTS_MAX {
             return content.describe();
         }
-        let state = self.look_up_subjects(&[AffectedObjects::from_command(content)], call).await;
+        let state = self.look_up_affected_objects(&[AffectedObjects::from_command(content)], call).await;
         let descriptions: Vec<String> = match content {
             CommandContent::Records(_limits, bytes) => {
                 let change = |change: LimitChange| {
-                    let ProposalEffect { what: subject, before, after } = state.limit_effect(&change)?;
+                    let ProposalEffect { what: subject, before, after } =
+                        state.limit_change_effect(&change)?;
                     Some(format!("{subject} from {before} to {after}"))
                 };
                 iter_packed_records::<LimitChange>(bytes).filter_map(change).collect()
@@ -544,10 +545,10 @@ impl Gateway {
     pub(super) async fn describe_proposal(&self, content: &CommandContent<'_>, call: &CallContext) -> String {
         let mut parts = vec![Box::pin(self.describe_command(content, call)).await];
         let (subjects, directory) = (AffectedObjects::from_command(content), self.context.router.directory());
-        let mut facts = GatewayFacts::from_directory(&directory);
+        let mut facts = GatewayAuthorisationFacts::from_directory(&directory);
         if matches!(content, CommandContent::Orders(_) | CommandContent::Records(kind::END_CHAINS, _)) {
             // If a shard is unavailable, the description is shorter.
-            drop(Box::pin(self.look_up_details(content, &mut facts, call)).await);
+            drop(Box::pin(self.look_up_authorisation_facts(content, &mut facts, call)).await);
         }
         let mut details = Vec::new();
         if let CommandContent::Orders(orders) = content {
@@ -564,10 +565,12 @@ impl Gateway {
             }
         }
         if !subjects.reservations.is_empty() {
-            let state = Box::pin(self.look_up_subjects(&[subjects], call)).await;
+            let state = Box::pin(self.look_up_affected_objects(&[subjects], call)).await;
             for reservation in state.reservations.values() {
-                details
-                    .push(payments::describe_reservation(reservation, &facts.reserved_with(reservation.id)));
+                details.push(payments::describe_reservation(
+                    reservation,
+                    &facts.linked_reservation_totals(reservation.id),
+                ));
             }
         }
         parts.extend(details.into_iter().take(DESCRIBED_EVENTS_MAX));

@@ -130,11 +130,11 @@ impl Gateway {
                 format_response(op, &require_decoded(receipts.iter().map(replies::receipt).collect())?)
             }
             ExecCommand::OpenAccounts(events) => {
-                let openings = self.submit_openings(pack_records(&events), call).await?.openings;
+                let openings = self.submit_account_openings(pack_records(&events), call).await?.openings;
                 format_response(op, &require_decoded(openings.iter().map(replies::opening).collect())?)
             }
             ExecCommand::SetLimits(events) => {
-                let results = self.submit_limits(pack_records(&events), call).await?.results;
+                let results = self.submit_limit_changes(pack_records(&events), call).await?.results;
                 format_response(op, &require_decoded(results.iter().map(replies::limit).collect())?)
             }
             ExecCommand::PostPendingChains(events) | ExecCommand::VoidPendingChains(events) => {
@@ -165,7 +165,7 @@ impl Gateway {
                     .collect::<Vec<_>>(),
             ),
             ExecCommand::Report(report) => {
-                format_response(op, &self.run_visible_report(&report, call).await?)
+                format_response(op, &self.run_report_filtered_by_grants(&report, call).await?)
             }
             ExecCommand::Loans(_, events) => self.submit_loan_events(op, events, call).await?,
             ExecCommand::DayEnd(through) => {

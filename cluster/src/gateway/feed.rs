@@ -29,7 +29,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 /// Minimum interval between empty pages, which advance the position.
-const EMPTY_PAGE_INTERVAL: Duration = Duration::from_secs(1);
+const EMPTY_FEED_PAGE_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum time that a stream stays silent, even if no shard is reachable. Also the time to wait for each
 /// shard's first page.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
@@ -191,7 +191,10 @@ impl Gateway {
             request.from.clone_from(&page.position);
             let is_last = page.is_end && !request.follow;
             let has_content = !page.changes.is_empty() || !page.gaps.is_empty();
-            if has_content || is_last || last_sent_at.is_none_or(|at| at.elapsed() >= EMPTY_PAGE_INTERVAL) {
+            if has_content
+                || is_last
+                || last_sent_at.is_none_or(|at| at.elapsed() >= EMPTY_FEED_PAGE_INTERVAL)
+            {
                 last_sent_at = Some(Instant::now());
                 if pages.send((shard, Ok(page))).await.is_err() {
                     return;
@@ -301,7 +304,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_position_names_every_shard() {
+    fn feed_cursor_round_trips_with_a_position_per_shard() {
         let text = "1:5.2.77,3:0.0.0";
         assert_eq!(FeedCursor::parse(text).unwrap().to_string(), text);
         assert_eq!(FeedCursor::parse("").unwrap(), FeedCursor::default());
@@ -314,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn each_change_carries_the_position_after_it() {
+    fn each_feed_change_carries_its_resume_cursor() {
         let cursor = FeedCursor::parse("1:1.1.10").unwrap();
         let mut merged = MergedFeed { cursor, shards: [1, 2].into(), ended: BTreeSet::new() };
         let change =

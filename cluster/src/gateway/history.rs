@@ -11,7 +11,7 @@ use super::{CallContext, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
 use crate::gateway::all_shards::sum_bank_account_parts;
 use crate::node::access::forbidden_error;
-use crate::node::router::gather::require_all_parts;
+use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::OwningCustomer;
 use fen_access::Operation;
@@ -161,7 +161,7 @@ impl Gateway {
                 });
             }
         }
-        require_all_parts(join_all(queries).await)
+        require_all_shard_results(join_all(queries).await)
     }
 
     fn require_known_shard(&self, shard: u32) -> Result<GroupId, ServeError> {

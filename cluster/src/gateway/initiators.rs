@@ -42,7 +42,7 @@ impl Gateway {
         let is_scoped = self.caller_reading_scope(Operation::ReadTransfers).is_some();
         if is_partial {
             // Looking up the other transfers would wait for the shard that is down.
-            return self.check_named_transfers(&ids, names, call).await;
+            return self.audit_and_filter_initiators(&ids, names, call).await;
         }
         // The audit stream names the customers that the caller learns about, or the first ones of a long
         // page. A statement request is already recorded with its account, so it needs no lookup.
@@ -61,7 +61,7 @@ impl Gateway {
 
     /// Sets the audit subject to the transfers whose initiator is known, and removes the initiators of those
     /// outside the caller's grants.
-    async fn check_named_transfers(
+    async fn audit_and_filter_initiators(
         &self,
         ids: &wire::Ids,
         mut names: InitiatorNames,

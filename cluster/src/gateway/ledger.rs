@@ -49,7 +49,7 @@ service! {
         get_statement(StatementRequest) -> Statement: |gateway, query, call| gateway.read_statement_page(query, call);
         get_general_ledger(GeneralLedgerRequest) -> GeneralLedger: |gateway, query, call| gateway.general_ledger(query, call);
         get_portfolio(PortfolioRequest) -> Portfolio: |gateway, _query, call| gateway.read_loan_portfolio(call), as reports::portfolio_message;
-        get_day_end_status(DayEndStatusRequest) -> DayEndStatus: |gateway, _query, call| gateway.reachable_day_end_status(call), as reports::day_end_message;
+        get_day_end_status(DayEndStatusRequest) -> DayEndStatus: |gateway, _query, call| gateway.day_end_status_of_live_shards(call), as reports::day_end_message;
     }
 
     type FeedStream = Pin<Box<dyn Stream<Item = Result<wire::FeedPage, Status>> + Send>>;
@@ -104,7 +104,7 @@ service! {
     async fn open_accounts(&self, request: Request<wire::OpenAccountsRequest>) -> RpcReply<wire::Openings> {
         let call = CallContext::from_metadata(request.metadata());
         let records = pack_messages(&request.into_inner().openings, "openings", records::opening)?;
-        let openings = self.submit_openings(records, &call).await.map_err(to_grpc_status)?;
+        let openings = self.submit_account_openings(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(openings))
     }
 
@@ -112,7 +112,7 @@ service! {
         let call = CallContext::from_metadata(request.metadata());
         let change = |change: &wire::LimitChange| Ok::<_, Infallible>(records::limit_change(change));
         let records = pack_messages(&request.into_inner().changes, "changes", change)?;
-        let results = self.submit_limits(records, &call).await.map_err(to_grpc_status)?;
+        let results = self.submit_limit_changes(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(results))
     }
 

@@ -231,7 +231,7 @@ async fn serve_client_call(
 
 /// The inner middleware, which the console's internal calls pass too.
 async fn admit_call(gateway: State<Gateway>, request: Request, next: Next) -> Response {
-    add_default_code(admission::authorise_and_forward_call(gateway, request, next).await)
+    add_default_error_code(admission::authorise_and_forward_call(gateway, request, next).await)
 }
 
 async fn record_call_metrics(request: Request, next: Next) -> Response {
@@ -262,11 +262,11 @@ async fn with_call_metrics<F: Future<Output = Response>>(
 }
 
 /// Adds the code that its status implies to a gRPC error that has none.
-fn add_default_code(mut response: Response) -> Response {
+fn add_default_error_code(mut response: Response) -> Response {
     let status =
         response.headers().get("grpc-status").map(|status| tonic::Code::from_bytes(status.as_bytes()));
     if let Some(status) = status.filter(|status| *status != tonic::Code::Ok)
-        && !response.headers().contains_key(fen_api::ERROR_CODE_KEY)
+        && !response.headers().contains_key(fen_api::ERROR_CODE_METADATA_KEY)
     {
         response.headers_mut().extend(crate::error::error_code_headers(fen_api::error::default_code(status)));
     }

@@ -11,7 +11,7 @@ use crate::node::router::gather::ShardResponses;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
-use crate::shard::new_ids::{IdKind, OwningCustomer, created_by_loan_event, opened_loan_id};
+use crate::shard::new_ids::{IdKind, OwningCustomer, id_created_by_loan_event, opened_loan_id};
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::Operation;
@@ -163,17 +163,17 @@ impl Gateway {
     ) -> Result<Vec<wire::Result>, ServeError> {
         let is_sharded = self.context.router.directory().shards.len() > 1;
         let runs =
-            if is_sharded { split_at_id_conflicts(orders, created_by_loan_event) } else { vec![orders] };
+            if is_sharded { split_at_id_conflicts(orders, id_created_by_loan_event) } else { vec![orders] };
         let mut results = Vec::with_capacity(orders.len());
         for run in runs {
             let routed = self
-                .check_and_route_loan_orders(run, call)
+                .check_and_route_loan_events(run, call)
                 .await?
                 .into_iter()
                 .zip(run.iter().cloned())
                 .collect();
             let encode = |orders| LoanCommand::Orders(orders).encode();
-            results.extend(self.submit_orders(routed, kind::LOANS, encode, call).await?);
+            results.extend(self.submit_routed_commands(routed, kind::LOANS, encode, call).await?);
         }
         if is_sharded {
             self.cache_opened_loans(orders, &results);
@@ -186,7 +186,8 @@ impl Gateway {
         let mut cache = self.locations.lock_generations();
         for (order, result) in orders.iter().zip(results) {
             // A further draw need not name the borrower.
-            if let Some(loan) = created_by_loan_event(order).filter(|loan| loan.owner != OwningCustomer::BANK)
+            if let Some(loan) =
+                id_created_by_loan_event(order).filter(|loan| loan.owner != OwningCustomer::BANK)
                 && result.name == LoanStatus::Created.name()
             {
                 cache.insert(loan);
@@ -196,7 +197,7 @@ impl Gateway {
 
     /// Returns the shard of each loan event, after ensuring that the cluster supports its terms and has a
     /// business date.
-    pub(super) async fn check_and_route_loan_orders(
+    pub(super) async fn check_and_route_loan_events(
         &self,
         orders: &[LoanOrder],
         call: &CallContext,
@@ -209,16 +210,17 @@ impl Gateway {
             && orders.iter().any(|order| order.act.opening().is_some());
         let today =
             || BusinessDate::new(calendar_day(Timestamp::new(self.context.router.clocks().now())).number());
-        self.open_first_day(&directory, first.or_else(|| is_dated_by_clock.then(today)), call).await?;
+        self.set_first_business_date(&directory, first.or_else(|| is_dated_by_clock.then(today)), call)
+            .await?;
         match &directory.shards[..] {
             [] => Err(not_bootstrapped_error()),
             [only] => Ok(vec![GroupId(only.group); orders.len()]),
-            _several => self.route_loan_orders(&directory, orders, call).await,
+            _several => self.route_loan_events(&directory, orders, call).await,
         }
     }
 
     /// Sets the business date that all shards share, from the effective date of the first loan or deposit.
-    pub(super) async fn open_first_day(
+    pub(super) async fn set_first_business_date(
         &self,
         directory: &Directory,
         first: Option<BusinessDate>,
@@ -244,20 +246,20 @@ impl Gateway {
             return self.home_shards(u128::MAX);
         }
         let shards: BTreeSet<GroupId> =
-            self.route_loan_orders(&directory, orders, call).await?.into_iter().collect();
+            self.route_loan_events(&directory, orders, call).await?.into_iter().collect();
         Ok(shards.into_iter().collect())
     }
 
     /// Routes each command to its loan's shard if the loan exists; otherwise to the borrower's shard, to the
     /// shard on which an earlier command opens the loan, or to the id's home shard. A waiver or reversal
     /// without a loan id goes to the shard of the event that it refers to.
-    async fn route_loan_orders(
+    async fn route_loan_events(
         &self,
         directory: &Directory,
         orders: &[LoanOrder],
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
-        let call = &call.leaders_only();
+        let call = &call.with_leader_only_reads();
         let account_shard = |order: &LoanOrder| match home::home(order.act.account()?) {
             Home::Slot(slot) => directory.shard_of_slot(slot),
             Home::Everywhere | Home::Inherited => None,
@@ -307,7 +309,7 @@ impl Gateway {
         let has_all = |responses: &ShardResponses| {
             decode_shards_by_loan_id(responses).is_ok_and(|found| found.len() == ids.len())
         };
-        decode_shards_by_loan_id(&self.query_until_certain(&query, &has_all, call).await?)
+        decode_shards_by_loan_id(&self.query_shards_until_conclusive(&query, &has_all, call).await?)
     }
 
     /// Runs one day-end chunk on every shard that has not finished yet.
@@ -431,7 +433,7 @@ fn product_rejection(directory: &Directory, product: &Product) -> Option<Product
     if directory
         .products
         .iter()
-        .any(|entry| entry.id == product_id && changes_funder_at_position(entry, product))
+        .any(|entry| entry.id == product_id && reassigns_funder_account(entry, product))
     {
         return Some(ProductStatus::FundersMustKeepTheirPlace);
     }
@@ -452,7 +454,7 @@ fn decode_product_entry(entry: &ProductEntry) -> Option<Product> {
 
 /// Returns whether a different funder would take the position, and so the account, of a funder in an earlier
 /// version.
-fn changes_funder_at_position(earlier: &ProductEntry, product: &Product) -> bool {
+fn reassigns_funder_account(earlier: &ProductEntry, product: &Product) -> bool {
     let Some(earlier) = decode_product_entry(earlier) else { return false };
     earlier.funders.iter().zip(&product.funders).any(|(before, after)| before.id != after.id)
 }

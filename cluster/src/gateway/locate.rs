@@ -14,10 +14,10 @@
 use super::{CallContext, Gateway, malformed_response};
 use crate::directory::Directory;
 use crate::error::ServeError;
-use crate::node::router::gather::require_all_parts;
+use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::ShardQuery;
-use crate::shard::id_entries::{self, BackfillStage, IdEntry, IdListing, IdPresence, IdQueryPurpose};
-use crate::shard::new_ids::{IdKind, OwnedId, OwningCustomer};
+use crate::shard::id_entries::{self, BackfillStage, IdEntry, IdPresence, IdQueryPurpose, IdQueryResponse};
+use crate::shard::new_ids::{IdKind, IdWithOwner, OwningCustomer};
 use fen_book::EVENTS_MAX;
 use fen_raft::GroupId;
 use futures_util::StreamExt;
@@ -33,7 +33,7 @@ struct IdLocationSearch<'a> {
     directory: &'a Directory,
     /// The undecided ids, each with the shard that its forwarding record names, once that is known.
     open: BTreeMap<u128, Option<GroupId>>,
-    found: Vec<OwnedId>,
+    found: Vec<IdWithOwner>,
     /// The shards that were queried for each id, and those that do not have its object.
     queried: BTreeSet<(u128, GroupId)>,
     denied: BTreeSet<(u128, GroupId)>,
@@ -72,8 +72,8 @@ impl<'a> IdLocationSearch<'a> {
         }
     }
 
-    fn record_listing(&mut self, group: GroupId, listing: &IdListing) {
-        let is_current = self.directory.matches_listing_slots(group, listing);
+    fn record_shard_id_response(&mut self, group: GroupId, listing: &IdQueryResponse) {
+        let is_current = self.directory.response_matches_shard_slots(group, listing);
         for entry in &listing.entries {
             let id = entry.object.id;
             if !self.open.contains_key(&id) {
@@ -155,7 +155,7 @@ impl Gateway {
         mut search: IdLocationSearch<'_>,
         kind: IdKind,
         call: &CallContext,
-    ) -> Result<Vec<OwnedId>, ServeError> {
+    ) -> Result<Vec<IdWithOwner>, ServeError> {
         let slow_shards = self.context.router.slow_shards();
         let (mut pending, mut errors) = (FuturesUnordered::new(), BTreeMap::new());
         // The shard of each query in flight, and the end of its grace period.
@@ -165,7 +165,7 @@ impl Gateway {
             for (group, ids) in std::mem::take(&mut search.unsent) {
                 for chunk in ids.chunks(EVENTS_MAX) {
                     waiting.push((group, Instant::now() + slow_shards.grace_period(group)));
-                    pending.push(self.query_presence(group, build_locate_query(kind, chunk), call));
+                    pending.push(self.query_id_presence(group, build_locate_query(kind, chunk), call));
                 }
             }
             let next = match waiting.iter().map(|(_, due)| *due).min().filter(|_| !is_widened) {
@@ -184,7 +184,7 @@ impl Gateway {
                     match result {
                         Ok(listing) => {
                             slow_shards.record_response(group);
-                            search.record_listing(group, &listing);
+                            search.record_shard_id_response(group, &listing);
                         }
                         Err(error) => {
                             errors.insert(group, Err::<(), ServeError>(error));
@@ -194,26 +194,30 @@ impl Gateway {
                 }
                 // If no shard returned an error, a split is in progress. The retry will include the new shard.
                 Some(None) => {
-                    return require_all_parts(errors.into_values().collect()).and(Err(ServeError::Busy));
+                    return require_all_shard_results(errors.into_values().collect())
+                        .and(Err(ServeError::Busy));
                 }
             }
         }
         for (group, due) in waiting {
             if due <= Instant::now() {
-                slow_shards.record_slow(group);
+                slow_shards.record_slow_shard(group);
             }
         }
         Ok(search.found)
     }
 
-    async fn query_presence(
+    async fn query_id_presence(
         &self,
         group: GroupId,
         query: ShardQuery,
         call: &CallContext,
-    ) -> (GroupId, Result<IdListing, ServeError>) {
+    ) -> (GroupId, Result<IdQueryResponse, ServeError>) {
         let response = self.read_shard(group, &query, call).await;
-        (group, response.and_then(|response| IdListing::decode(&response).ok_or_else(malformed_response)))
+        (
+            group,
+            response.and_then(|response| IdQueryResponse::decode(&response).ok_or_else(malformed_response)),
+        )
     }
 
     /// Returns the shards that may have an object: the one that owns it, or all of them if ids have no home slots yet.
@@ -238,21 +242,21 @@ pub(super) fn should_locate_by_home_shard(directory: &Directory) -> bool {
 
 fn build_locate_query(kind: IdKind, ids: &[u128]) -> ShardQuery {
     let entry = |id: &u128| {
-        IdEntry::new(OwnedId { kind, id: *id, owner: OwningCustomer::BANK }, IdQueryPurpose::Locate)
+        IdEntry::new(IdWithOwner { kind, id: *id, owner: OwningCustomer::BANK }, IdQueryPurpose::Locate)
     };
     ShardQuery::LocateIds(id_entries::encode(&ids.iter().map(entry).collect::<Vec<_>>()))
 }
 
 /// Splits operations into consecutive runs in which no id is created for two different slots. A forwarding
 /// record names one slot, and the second attempt must see the outcome of the first, as on a single ledger.
-pub(super) fn split_at_id_conflicts<T, I: IntoIterator<Item = OwnedId>>(
+pub(super) fn split_at_id_conflicts<T, I: IntoIterator<Item = IdWithOwner>>(
     operations: &[T],
     created_by: impl Fn(&T) -> I,
 ) -> Vec<&[T]> {
     let (mut runs, mut start) = (Vec::new(), 0);
     let mut owners: BTreeMap<(IdKind, u128), OwningCustomer> = BTreeMap::new();
     for (index, operation) in operations.iter().enumerate() {
-        let is_contested = |object: OwnedId| {
+        let is_contested = |object: IdWithOwner| {
             owners.get(&(object.kind, object.id)).is_some_and(|owner| !owner.shares_slot(object.owner))
         };
         if created_by(operation).into_iter().any(is_contested) {

@@ -3,12 +3,12 @@
 //! An object never changes its owner, and the cluster directory maps the owner to a shard, so an entry stays
 //! valid through splits. Only objects that exist are cached.
 
-use crate::shard::new_ids::{IdKind, OwnedId, OwningCustomer};
+use crate::shard::new_ids::{IdKind, IdWithOwner, OwningCustomer};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The number of entries in each of the two generations. Both together take about 17 MiB.
-const GENERATION_ENTRIES_MAX: usize = 200_000;
+const CACHE_GENERATION_ENTRIES_MAX: usize = 200_000;
 
 /// The id is stored as bytes because the alignment of `u128` would make an entry half as large again.
 type OwnersById = HashMap<(IdKind, [u8; 16]), OwningCustomer>;
@@ -37,12 +37,12 @@ impl CacheGenerations {
             return Some(*owner);
         }
         let owner = *self.older.get(&key)?;
-        self.insert(OwnedId { kind, id, owner });
+        self.insert(IdWithOwner { kind, id, owner });
         Some(owner)
     }
 
-    pub(super) fn insert(&mut self, object: OwnedId) {
-        if self.newer.len() >= GENERATION_ENTRIES_MAX {
+    pub(super) fn insert(&mut self, object: IdWithOwner) {
+        if self.newer.len() >= CACHE_GENERATION_ENTRIES_MAX {
             self.older = std::mem::take(&mut self.newer);
         }
         self.newer.insert((object.kind, object.id.to_le_bytes()), object.owner);

@@ -154,7 +154,7 @@ fn checked_add_balances(left: Balances, right: Balances) -> Option<Balances> {
 }
 
 /// Sums all parts. Returns `None` if one is unknown or the sum overflows.
-fn sum_part_balances(parts: impl Iterator<Item = Option<wire::Balances>>) -> Option<wire::Balances> {
+fn sum_shard_balances(parts: impl Iterator<Item = Option<wire::Balances>>) -> Option<wire::Balances> {
     let parts = parts.map(|part| part.map(fen_api::replies::balances));
     let sum = parts.into_iter().try_fold(Balances::default(), |sum, part| checked_add_balances(sum, part?));
     sum.map(|sum| fen_api::replies::balances_message(&sum))
@@ -176,7 +176,7 @@ pub(super) fn merge_page(
     }
     let total_of = |of: fn(&ShardPage) -> Option<wire::Balances>| {
         let present = parts.iter().filter(|part| part.account.is_some());
-        sum_part_balances(present.map(of))
+        sum_shard_balances(present.map(of))
     };
     let (opening, closing) = (total_of(|part| part.opening), total_of(|part| part.closing));
     let mut lines = Vec::new();
@@ -188,7 +188,7 @@ pub(super) fn merge_page(
         let next = if newest_first { timestamps.max() } else { timestamps.min() };
         let Some((_, _, index)) = next else { break };
         let balances = |parts: &mut Vec<ShardPage>| {
-            sum_part_balances(parts.iter_mut().map(|part| part.current_balances(newest_first)))
+            sum_shard_balances(parts.iter_mut().map(|part| part.current_balances(newest_first)))
                 .ok_or(StatementError::UnknownBalance)
         };
         // Newest first, sum the parts before the line is consumed. Oldest first, sum them afterwards.

@@ -20,17 +20,17 @@ use tokio::time::Instant;
 
 /// The number of delivery rounds needed to complete a call on a guarantee: one for a request that was already
 /// in flight, one for the call itself, and one for the new hold.
-const DELIVERY_ROUNDS: usize = 3;
+const OUTBOX_DELIVERY_ROUNDS: usize = 3;
 
 /// How long a release or a valuation waits for other shards. It succeeds without them.
-const OPTIONAL_DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
+const BEST_EFFORT_DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns whether an operation can concern accounts on other shards than its own.
 pub(super) fn may_involve_other_shards(operation: &AgreementOrder) -> bool {
     operation.act.as_microfinance().is_some_and(Action::may_involve_other_accounts)
 }
 
-fn security_message_of(operation: &AgreementOrder) -> Option<&SecurityMessage> {
+fn loan_security_message_of(operation: &AgreementOrder) -> Option<&SecurityMessage> {
     operation.act.as_microfinance()?.message()
 }
 
@@ -42,7 +42,7 @@ impl Gateway {
         operations: &[AgreementOrder],
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        if operations.iter().any(|operation| security_message_of(operation).is_some()) {
+        if operations.iter().any(|operation| loan_security_message_of(operation).is_some()) {
             return Err(ServeError::Rejected(
                 "only the cluster itself can send security messages".to_owned(),
             ));
@@ -56,15 +56,16 @@ impl Gateway {
 
     /// Checks an operation on the shards of its parties. Returns the first rejection; if there is none, submits
     /// their replies to the operation's shard.
-    pub(super) async fn check_parties(
+    pub(super) async fn check_loan_security_parties(
         &self,
         operation: &AgreementOrder,
         call: &CallContext,
     ) -> Result<Option<MicrofinanceStatus>, ServeError> {
         let router = &self.context.router;
-        let inquiries = courier::preview_replies(router, vec![operation.clone()], call.deadline).await?;
-        let replies = courier::preview_replies(router, inquiries, call.deadline).await?;
-        let rejection = replies.iter().find_map(|reply| security_message_of(reply)?.rejection());
+        let inquiries =
+            courier::preview_loan_security_replies(router, vec![operation.clone()], call.deadline).await?;
+        let replies = courier::preview_loan_security_replies(router, inquiries, call.deadline).await?;
+        let rejection = replies.iter().find_map(|reply| loan_security_message_of(reply)?.rejection());
         if rejection.is_none() {
             courier::submit(router, replies, call.deadline).await?;
         }
@@ -87,7 +88,7 @@ impl Gateway {
             )
         );
         if is_safe_if_late {
-            let deadline = call.deadline.min(Instant::now() + OPTIONAL_DELIVERY_TIMEOUT);
+            let deadline = call.deadline.min(Instant::now() + BEST_EFFORT_DELIVERY_TIMEOUT);
             return self.deliver_outbox(operation, deadline).await.or(Ok(()));
         }
         self.deliver_outbox(operation, call.deadline).await
@@ -99,12 +100,13 @@ impl Gateway {
         let act =
             AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage::outbox_query(loan_id))));
         let outbox = AgreementOrder { act, ..operation.clone() };
-        for _ in 0..DELIVERY_ROUNDS {
-            let messages = courier::preview_replies(router, vec![outbox.clone()], deadline).await?;
+        for _ in 0..OUTBOX_DELIVERY_ROUNDS {
+            let messages =
+                courier::preview_loan_security_replies(router, vec![outbox.clone()], deadline).await?;
             if messages.is_empty() {
                 break;
             }
-            courier::deliver_security_messages(router, messages, deadline).await?;
+            courier::deliver_loan_security_messages(router, messages, deadline).await?;
         }
         Ok(())
     }
@@ -127,8 +129,9 @@ impl Gateway {
             return Ok(rejections);
         }
         let wanted = new_loans.iter().map(|(_, id, shard)| (*id, Some(*shard))).collect();
-        let holders =
-            self.locate_owning_shards(directory, IdKind::Loan, wanted, &call.leaders_only()).await?;
+        let holders = self
+            .locate_owning_shards(directory, IdKind::Loan, wanted, &call.with_leader_only_reads())
+            .await?;
         for (index, id, shard) in new_loans {
             if holders.get(&id).is_some_and(|holder| *holder != shard) {
                 rejections.insert(index, AgreementStatus::Loan(LoanStatus::LoanExists));

@@ -30,7 +30,7 @@ use std::time::Duration;
 use zerocopy::IntoBytes;
 
 /// How long the other shards have to report a second reservation with the same id.
-const AMBIGUITY_GRACE: Duration = Duration::from_secs(1);
+const DUPLICATE_RESERVATION_WAIT: Duration = Duration::from_secs(1);
 
 /// The status of an ambiguous post or void. Its name states the remedy, which is to specify the debit account,
 /// and released clients can decode it.
@@ -211,7 +211,8 @@ impl Gateway {
         ids: &[TransferId],
         call: &CallContext,
     ) -> Result<Vec<TransferMatchesByShard>, ServeError> {
-        search_transfers(&self.context.router, ids, is_reservation, AMBIGUITY_GRACE, call.deadline).await
+        search_transfers(&self.context.router, ids, is_reservation, DUPLICATE_RESERVATION_WAIT, call.deadline)
+            .await
     }
 
     /// Sends an event with several candidate shards to the one that has already applied it, if any.
@@ -225,7 +226,8 @@ impl Gateway {
         let ambiguous: Vec<usize> =
             shards.iter().filter(|(_, shards)| shards.len() > 1).map(|(index, _)| *index).collect();
         let ids: Vec<TransferId> = ambiguous.iter().map(|index| events[*index].id).collect();
-        let found = search_transfers(&self.context.router, &ids, |_| true, AMBIGUITY_GRACE, call.deadline);
+        let found =
+            search_transfers(&self.context.router, &ids, |_| true, DUPLICATE_RESERVATION_WAIT, call.deadline);
         for (index, matches) in ambiguous.into_iter().zip(found.await?) {
             let applied = shards_serving_records(directory, &matches, |record| {
                 record.pending_id == events[index].pending_id
@@ -240,7 +242,7 @@ impl Gateway {
     /// Consumes, on all shards, the ids of the events that were rejected because no shard has their
     /// reservation. `statuses` returns the status numbers of the batch. The client must not receive those
     /// statuses before this function returns.
-    pub(super) async fn burn_unmatched_event_ids(
+    pub(super) async fn consume_unmatched_event_ids(
         &self,
         routes: &ReservationRoutes,
         statuses: impl FnOnce() -> Vec<u32>,

@@ -7,7 +7,7 @@
 
 use super::effects::{AffectedObjects, VisibleAccountsAndLoans, effects_of_grant};
 use super::{CallContext, Gateway};
-use crate::directory::command_content::{CommandContent, DecodedProposal, GatewayFacts};
+use crate::directory::command_content::{CommandContent, DecodedProposal, GatewayAuthorisationFacts};
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
 use crate::node::access::{forbidden_error, known_grants_version};
@@ -63,7 +63,7 @@ impl ProposalViewer<'_> {
     }
 
     fn is_maker(&self, proposal: &Proposal) -> bool {
-        let person = |principal| self.directory.access.person_of(principal);
+        let person = |principal| self.directory.access.resolve_person_alias(principal);
         self.principal.is_some_and(|principal| person(principal) == person(&proposal.by))
     }
 
@@ -111,11 +111,11 @@ impl ProposalViewer<'_> {
         let (Some(principal), true) = (self.principal, self.are_grants_enforced()) else {
             return !self.are_grants_enforced();
         };
-        let facts = GatewayFacts::from_directory(self.directory);
+        let facts = GatewayAuthorisationFacts::from_directory(self.directory);
         let is_authorized = content.is_none_or(|content| {
             content.authorise(&facts.authoriser_for(Some(principal), ApprovalRole::Checker)).is_ok()
         });
-        self.directory.access.may_decide(proposal, principal).is_ok() && is_authorized
+        self.directory.access.check_may_decide_proposal(proposal, principal).is_ok() && is_authorized
     }
 
     fn may_withdraw(&self, proposal: &Proposal, content: Option<&CommandContent<'_>>) -> bool {
@@ -136,7 +136,7 @@ impl ProposalViewer<'_> {
             let (text, reason, content) =
                 (HIDDEN_CONTENT_PLACEHOLDER.to_owned(), String::new(), String::new());
             let mut hidden = Proposal { text, reason, content, ..proposal.clone() };
-            hidden.hide_reason();
+            hidden.redact_rejection_reason();
             return ProposalView {
                 proposal: hidden,
                 effects: Vec::new(),
@@ -189,7 +189,7 @@ impl Gateway {
                 Some(AffectedObjects::from_command(&decoded.as_ref()?.command_content()?))
             })
             .collect();
-        let lookups = self.look_up_subjects(&subjects, call).await;
+        let lookups = self.look_up_affected_objects(&subjects, call).await;
         let views = decoded.iter().map(|(proposal, decoded)| {
             let effects = || match decoded.as_ref().and_then(DecodedProposal::command_content) {
                 Some(content) => self.proposal_effects(&content, &lookups),
@@ -212,8 +212,10 @@ impl Gateway {
         if directory.access.enforcement_mode() != EnforcementMode::Closed || proposal.by == *principal {
             return Ok(());
         }
-        let (decoded, facts) =
-            (DecodedProposal::decode(&proposal.content).ok(), GatewayFacts::from_directory(&directory));
+        let (decoded, facts) = (
+            DecodedProposal::decode(&proposal.content).ok(),
+            GatewayAuthorisationFacts::from_directory(&directory),
+        );
         let content = decoded.as_ref().and_then(DecodedProposal::command_content);
         content
             .map_or(Ok(()), |content| {
@@ -260,12 +262,12 @@ impl Gateway {
         if let Err(error) =
             self.change_access(AccessChange::Release { id, hash, by: approver.clone(), at }, call).await
         {
-            self.release_allowance(allowed, call).await;
+            self.release_daily_allowance(allowed, call).await;
             return Err(error);
         }
         let directory = self.context.router.read_latest_directory(call.deadline).await?;
         if directory.access.proposals().is_done(id) {
-            self.release_allowance(allowed, call).await;
+            self.release_daily_allowance(allowed, call).await;
             self.wait_for_grants_on_all_shards(call).await?;
             return Ok(AccessReply::Done {
                 text: format!("proposal {id} was already approved and executed"),
@@ -334,11 +336,11 @@ impl Gateway {
                 summarize(self.execute_loan_command(&command.encode(), call).await?.results)
             }
             DecodedProposal::Records(kind::OPEN_ACCOUNTS, records) => {
-                let openings = self.submit_openings(records, call).await?.openings;
+                let openings = self.submit_account_openings(records, call).await?.openings;
                 summarize_statuses(openings.into_iter().map(|opening| opening.name))
             }
             DecodedProposal::Records(kind::SET_LIMITS, records) => {
-                summarize(self.submit_limits(records, call).await?.results)
+                summarize(self.submit_limit_changes(records, call).await?.results)
             }
             DecodedProposal::Records(kind::END_CHAINS, records) => {
                 let results = self.submit_chain_ends(records, call).await?.results;

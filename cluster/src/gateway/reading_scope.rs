@@ -16,7 +16,7 @@ use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
 use crate::node::access::forbidden_error;
 use crate::shard::caller::Caller;
-use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCoverage};
+use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult};
 use fen_access::{AccessDenial, EnforcementMode, Operation, Principal};
 use fen_api::{records, wire};
 use fen_book::AccountId;
@@ -102,7 +102,7 @@ impl ReadingScope {
         let touched = EventAttributes { ledger, product, ..EventAttributes::default() };
         let coverage =
             self.permissions().map(|permissions| permissions.covers(self.operation.permission(), &touched));
-        matches!(coverage, Some(ScopeCoverage::Covered | ScopeCoverage::AboveLimit(_)))
+        matches!(coverage, Some(ScopeCheckResult::Covered | ScopeCheckResult::AboveLimit(_)))
     }
 
     /// Returns the loan products that may be read.

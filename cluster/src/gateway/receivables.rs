@@ -40,13 +40,13 @@ use std::sync::Arc;
 /// The status of each payment, by transfer id.
 pub(super) type PaymentStatusesById = BTreeMap<u128, CreateTransferStatus>;
 
-pub(super) fn receivable_order_of(order: &AgreementOrder) -> Option<&ReceivableOrder> {
+pub(super) fn as_receivable_command(order: &AgreementOrder) -> Option<&ReceivableOrder> {
     order.act.receivable()
 }
 
 /// Returns the accounts that an agreement command refers to.
 pub(super) fn referenced_accounts(order: &AgreementOrder) -> Vec<AccountId> {
-    let assignment = receivable_order_of(order).and_then(|order| order.act.assignment());
+    let assignment = as_receivable_command(order).and_then(|order| order.act.assignment());
     let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);
     std::iter::once(order.account_id).chain(holders).collect()
 }
@@ -58,7 +58,7 @@ pub(super) fn new_holder(order: &ReceivableOrder) -> Option<AccountId> {
 
 /// Returns whether a command sells a part, which may require a cross-shard payment.
 pub(super) fn is_sale(order: &AgreementOrder) -> bool {
-    receivable_order_of(order).is_some_and(|order| order.act.sale().is_some())
+    as_receivable_command(order).is_some_and(|order| order.act.sale().is_some())
 }
 
 fn is_paid(status: CreateTransferStatus) -> bool {
@@ -82,7 +82,7 @@ fn is_shard_local(directory: &Directory, group: GroupId, order: &AgreementOrder)
         Home::Slot(slot) => directory.shard_of_slot(slot) == Some(group),
         Home::Everywhere | Home::Inherited => true,
     };
-    let assignment = receivable_order_of(order).and_then(|order| order.act.assignment());
+    let assignment = as_receivable_command(order).and_then(|order| order.act.assignment());
     assignment.is_none_or(|assignment| is_local(assignment.from) && is_local(assignment.to))
 }
 
@@ -95,7 +95,7 @@ impl Gateway {
         mut orders: Vec<AgreementOrder>,
         call: &CallContext,
     ) -> Result<Vec<AgreementOrder>, ServeError> {
-        let receivables = || orders.iter().filter_map(|order| Some((order, receivable_order_of(order)?)));
+        let receivables = || orders.iter().filter_map(|order| Some((order, as_receivable_command(order)?)));
         if receivables().any(|(_, order)| matches!(order.act, ReceivableAction::Settle { .. })) {
             return Err(ServeError::Rejected(
                 "receivable payments can only be settled by the cluster itself".to_owned(),
@@ -121,7 +121,7 @@ impl Gateway {
         let debtors = self.look_up_debtors(unknown.into_iter().collect(), call).await?;
         for order in &mut orders {
             if let Some(debtor) =
-                receivable_order_of(order).and_then(|order| debtors.get(&order.receivable_id))
+                as_receivable_command(order).and_then(|order| debtors.get(&order.receivable_id))
                 && order.account_id.is_zero()
             {
                 order.account_id = *debtor;
@@ -129,7 +129,7 @@ impl Gateway {
         }
         let receivables = orders
             .iter()
-            .filter_map(|order| Some((order.account_id, new_holder(receivable_order_of(order)?)?)));
+            .filter_map(|order| Some((order.account_id, new_holder(as_receivable_command(order)?)?)));
         let accounts: BTreeSet<u128> =
             receivables.flat_map(|(debtor, holder)| [debtor.get(), holder.get()]).collect();
         let ledgers = self.fetch_account_currencies(accounts, call).await?;
@@ -155,7 +155,7 @@ impl Gateway {
         if directory.shards.len() < 2 {
             return Ok(BTreeMap::new());
         }
-        self.look_up_debtors(ids.into_iter().collect(), &call.leaders_only()).await
+        self.look_up_debtors(ids.into_iter().collect(), &call.with_leader_only_reads()).await
     }
 
     /// Returns the debtor of each claim.
@@ -181,8 +181,9 @@ impl Gateway {
         id: u128,
         call: &CallContext,
     ) -> Result<Option<ReceivableResponse>, ServeError> {
-        let found =
-            self.collect_report_documents(&Report::Receivables(vec![id]), &call.leaders_only()).await?;
+        let found = self
+            .collect_report_documents(&Report::Receivables(vec![id]), &call.with_leader_only_reads())
+            .await?;
         let claim = found.into_iter().flatten().flatten().next();
         claim.map(|json| serde_json::from_str(&json).map_err(|_| malformed_response())).transpose()
     }
@@ -202,18 +203,18 @@ impl Gateway {
     }
 
     /// Pays for parts sold across shards, and sets each sale's result from the outcome of its payment.
-    pub(super) async fn pay_for_sales(
+    pub(super) async fn pay_for_receivable_sales(
         &self,
         sales: Vec<(usize, GroupId, AgreementOrder)>,
         results: &mut [wire::Result],
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let shards: BTreeSet<GroupId> = sales.iter().map(|(_, group, _)| *group).collect();
-        let payments = self.pay_for_receivables_on(Some(shards.into_iter().collect()), call).await?;
+        let payments = self.pay_for_receivables_on_shards(Some(shards.into_iter().collect()), call).await?;
         let mut unresolved = Vec::new();
         for (index, group, order) in sales {
             let Some(result) = results.get_mut(index) else { continue };
-            let payment = receivable_order_of(&order).and_then(|order| payments.get(&order.act.sale()?));
+            let payment = as_receivable_command(&order).and_then(|order| payments.get(&order.act.sale()?));
             match payment {
                 Some(status) if is_paid(*status) => {}
                 Some(rejected) => set_status(result, AgreementStatus::Payment(*rejected)),
@@ -232,7 +233,7 @@ impl Gateway {
         }
         let (indexes, orders): (Vec<usize>, Vec<_>) = unresolved.into_iter().unzip();
         let encode = |orders| AgreementCommand::Orders(orders).encode();
-        let retried = self.submit_orders(orders, kind::AGREEMENTS, encode, call).await?;
+        let retried = self.submit_routed_commands(orders, kind::AGREEMENTS, encode, call).await?;
         let failed = AgreementStatus::Receivable(ReceivableStatus::IdAlreadyFailed);
         for (index, retried) in indexes.into_iter().zip(retried) {
             if let Some(result) = results.get_mut(index).filter(|_| retried.name == failed.name()) {
@@ -244,7 +245,7 @@ impl Gateway {
 
     /// Returns the indexes of transfers that reverse the payment for a part of a claim without returning the
     /// part. The claim's shard rejects these if it posts one of the legs; this check covers the other cases.
-    pub(super) async fn unmatched_price_reversals(
+    pub(super) async fn invalid_sale_payment_reversals(
         &self,
         directory: &Directory,
         records: &[u8],
@@ -274,7 +275,7 @@ impl Gateway {
         for ((index, reversal_id, _), found) in reversals.into_iter().zip(found.chunks_exact(2)) {
             if let [None, Some(paid)] = found
                 && paid.code.get() == SALE_CODE
-                && self.is_reversed_without_part(reversal_id, paid, call).await?
+                && self.reversal_keeps_receivable_share(reversal_id, paid, call).await?
             {
                 indexes.insert(index);
             }
@@ -284,7 +285,7 @@ impl Gateway {
 
     /// Returns whether `paid` paid for a part of a claim, and no assignment with the id `reversal_id` has
     /// returned that part.
-    async fn is_reversed_without_part(
+    async fn reversal_keeps_receivable_share(
         &self,
         reversal_id: TransferId,
         paid: &Transfer,
@@ -313,11 +314,11 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
-        self.pay_for_receivables_on(None, call).await
+        self.pay_for_receivables_on_shards(None, call).await
     }
 
     /// Does the same for the given shards, or for all of them.
-    async fn pay_for_receivables_on(
+    async fn pay_for_receivables_on_shards(
         &self,
         only: Option<Vec<GroupId>>,
         call: &CallContext,
@@ -326,7 +327,7 @@ impl Gateway {
         if self.context.router.directory().shards.len() < 2 {
             return Ok(payments);
         }
-        let leader_call = call.leaders_only();
+        let leader_call = call.with_leader_only_reads();
         loop {
             let mut count = 0_usize;
             let shards = only.clone().map_or_else(|| self.home_shards(u128::MAX), Ok)?;
@@ -340,7 +341,7 @@ impl Gateway {
                     continue;
                 }
                 count += due.len();
-                let settlement = self.pay_and_settle(group, &due, call);
+                let settlement = self.pay_and_settle_due_receivables(group, &due, call);
                 payments.extend(Arc::new(Caller::cluster_internal()).run_in_scope(settlement).await?);
             }
             if count == 0 {
@@ -358,7 +359,7 @@ impl Gateway {
             return Ok(());
         }
         let claims = Report::Receivables(claims.into_iter().collect());
-        let found = self.collect_report_documents(&claims, &call.leaders_only()).await?;
+        let found = self.collect_report_documents(&claims, &call.with_leader_only_reads()).await?;
         let read = |json: String| serde_json::from_str::<ReceivableResponse>(&json).ok();
         let assignments =
             found.into_iter().flatten().flatten().filter_map(read).flat_map(|document| document.handovers);
@@ -378,10 +379,10 @@ impl Gateway {
             }
         }
         let encode = |orders| AgreementCommand::Orders(orders).encode();
-        self.submit_orders(orders, kind::AGREEMENTS, encode, call).await.map(drop)
+        self.submit_routed_commands(orders, kind::AGREEMENTS, encode, call).await.map(drop)
     }
 
-    async fn pay_and_settle(
+    async fn pay_and_settle_due_receivables(
         &self,
         group: GroupId,
         due: &[Transfer],
@@ -389,7 +390,7 @@ impl Gateway {
     ) -> Result<PaymentStatusesById, ServeError> {
         let parts = batch_split::group_payments_by_payer_shard(&self.context.router.directory(), due)
             .map_err(ServeError::rejected)?;
-        let responses = self.submit_parts(kind::CREATE_TRANSFERS, parts, call).await?;
+        let responses = self.submit_sub_batches(kind::CREATE_TRANSFERS, parts, call).await?;
         let results = batch_split::merge_results(due.len(), &responses)
             .and_then(|response| records::unpack_results(&response));
         let mut payments = PaymentStatusesById::new();

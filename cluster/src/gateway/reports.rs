@@ -74,7 +74,7 @@ fn decode_shard_response<M: Message + Default>(response: Bytes) -> Result<M, Ser
 
 impl Gateway {
     /// Runs a report, filtered by the caller's grants.
-    pub(super) async fn run_visible_report(
+    pub(super) async fn run_report_filtered_by_grants(
         &self,
         report: &Report,
         call: &CallContext,
@@ -290,7 +290,7 @@ impl Gateway {
 
     /// Returns the day-end status of the shards that are not down. Clients read the business date from it before
     /// they show a statement or disburse a loan.
-    pub(super) async fn reachable_day_end_status(
+    pub(super) async fn day_end_status_of_live_shards(
         &self,
         call: &CallContext,
     ) -> Result<DayEndStatus, ServeError> {

@@ -36,7 +36,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use body::FullBody;
 use commands::ParsedCommand;
-use fen_api::{AGE_KEY, ErrorCode, READ_KEY, TIMEOUT_KEY};
+use fen_api::{AGE_KEY, ErrorCode, READ_KEY, TIMEOUT_METADATA_KEY};
 use fen_book::operations::{OperationArea, WriteOperation};
 use fen_json::report::{Report, ReportParameters, ReportRoute};
 use fen_json::{FieldError, FieldPath as Place, Json, quote_large_numbers, write_json_string};
@@ -246,7 +246,7 @@ async fn apply_body_limit_and_number_encoding(mut request: Request, next: Next) 
 /// Reads the timeout and read consistency from the request headers.
 fn call_from_headers(headers: &HeaderMap) -> CallContext {
     let text = |key: &str| headers.get(key).and_then(|value| value.to_str().ok());
-    let timeout = text(TIMEOUT_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
+    let timeout = text(TIMEOUT_METADATA_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
     CallContext::with_consistency(timeout, text(READ_KEY))
 }
 

@@ -3,7 +3,7 @@
 use super::locate::should_locate_by_home_shard;
 use super::{CallContext, Gateway, malformed_response};
 use crate::error::ServeError;
-use crate::node::router::gather::require_all_parts;
+use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::IdKind;
 use bytes::Bytes;
@@ -178,7 +178,7 @@ impl Gateway {
             let query = report_to_shard_query(&report_of(indexes.iter().map(|index| ids[*index]).collect()));
             reads.push(async move { self.read_shard(*group, &query, call).await });
         }
-        let responses = require_all_parts(join_all(reads).await)?;
+        let responses = require_all_shard_results(join_all(reads).await)?;
         let mut documents: ReportDocuments = vec![None; ids.len()];
         for (indexes, response) in indexes.values().zip(responses) {
             let part = decode(response)?;

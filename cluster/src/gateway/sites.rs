@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use tonic::Status;
 
 /// Maximum number of payments and accounts in one response, except that a started feed page is completed.
-const LOST_PAGE_MAX: usize = 2_048;
+const LOST_CHANGES_PER_PAGE_MAX: usize = 2_048;
 
 /// Returns whether a fenced site serves this call. It serves only its status and the changes that the other
 /// site is missing.
@@ -137,7 +137,7 @@ impl Gateway {
     }
 
     /// Returns a page of the changes that this site made after a feed position.
-    pub(super) async fn lost_changes(
+    pub(super) async fn list_changes_lost_in_failover(
         &self,
         request: wire::LostRequest,
         call: &CallContext,
@@ -150,7 +150,9 @@ impl Gateway {
         let mut pages = self.start_change_feed(&request)?;
         let mut reply = wire::LostReply::default();
         let mut records: BTreeMap<TransferId, Transfer> = BTreeMap::new();
-        while !reply.is_end && records.len() + reply.accounts.len() + reply.expired.len() < LOST_PAGE_MAX {
+        while !reply.is_end
+            && records.len() + reply.accounts.len() + reply.expired.len() < LOST_CHANGES_PER_PAGE_MAX
+        {
             let Some(page) = pages.recv().await.transpose()? else { return Err(super::malformed_response()) };
             (reply.position, reply.is_end) = (page.position, page.is_end);
             for change in page.changes {

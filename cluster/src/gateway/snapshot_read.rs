@@ -47,20 +47,20 @@ use tokio::time::Instant;
 /// request to a shard's leader.
 const ACCOUNT_CUT_LEAD_TIME: Duration = Duration::from_millis(10);
 /// The lead time of the first attempt at a trial balance, which a follower serves and which is costly to repeat.
-const TRIAL_BALANCE_LEAD: Duration = Duration::from_millis(40);
+const TRIAL_BALANCE_CUT_LEAD_TIME: Duration = Duration::from_millis(40);
 /// The factor by which the lead time grows after a shard misses the cut, up to `CUT_LEAD_TIME_MAX`.
 const CUT_LEAD_GROWTH_FACTOR: u32 = 3;
 const CUT_LEAD_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The part of each shard in a cut.
-type CutPartsByShard = BTreeMap<GroupId, ShardStateAtCut>;
+type ShardStatesAtCut = BTreeMap<GroupId, ShardStateAtCut>;
 
 /// The accounts that each shard returned, with their indexes in the request.
-type AccountParts = Vec<(Vec<usize>, wire::Accounts)>;
+type AccountsPerShard = Vec<(Vec<usize>, wire::Accounts)>;
 
 /// A read from a cut.
 #[derive(Clone, Copy)]
-struct CutRead<'a> {
+struct ConsistentCutRead<'a> {
     query: fn(CutRequest) -> ShardQuery,
     /// The accounts to read, or `None` for the sums of all shards.
     accounts: Option<&'a wire::Ids>,
@@ -69,11 +69,11 @@ struct CutRead<'a> {
 impl Gateway {
     /// Reads accounts at one point in time if the caller requested that. Returns `None` if an ordinary read
     /// is sufficient.
-    pub(super) async fn accounts_at_cut(
+    pub(super) async fn accounts_at_consistent_cut(
         &self,
         ids: &wire::Ids,
         call: &CallContext,
-    ) -> Result<Option<AccountParts>, ServeError> {
+    ) -> Result<Option<AccountsPerShard>, ServeError> {
         if !call.wants_snapshot || accounts_by_shard(&self.context.router.directory(), ids).len() < 2 {
             return Ok(None);
         }
@@ -83,7 +83,7 @@ impl Gateway {
         if let Some(reason) = self.cut_unavailable_reason(call).await? {
             return Err(ServeError::Rejected(format!("a snapshot read is not available: {reason}")));
         }
-        let read = CutRead { query: ShardQuery::AccountsAtCut, accounts: Some(ids) };
+        let read = ConsistentCutRead { query: ShardQuery::AccountsAtCut, accounts: Some(ids) };
         let part = |part: ShardStateAtCut| {
             let accounts: BTreeMap<u128, wire::Account> =
                 part.accounts.into_iter().map(|account| (wide(account.id), account)).collect();
@@ -93,7 +93,7 @@ impl Gateway {
             let (indexes, found): (Vec<usize>, Vec<wire::FoundAccount>) = found.unzip();
             (indexes, wire::Accounts { found })
         };
-        Ok(Some(self.read_cut(read, call).await?.into_values().map(part).collect()))
+        Ok(Some(self.read_consistent_cut(read, call).await?.into_values().map(part).collect()))
     }
 
     /// Returns each shard's part of the trial balance by ledger and code.
@@ -104,7 +104,7 @@ impl Gateway {
     ) -> Result<Vec<(GroupId, wire::GeneralLedgerPart)>, ServeError> {
         let query = ShardQuery::GeneralLedger(request);
         let cut = match request.as_of {
-            None => self.sums_at_cut(ShardQuery::GeneralLedgerAtCut, call).await?,
+            None => self.totals_at_consistent_cut(ShardQuery::GeneralLedgerAtCut, call).await?,
             Some(_past_day) => None,
         };
         let Some(cut) = cut else {
@@ -128,7 +128,7 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<Vec<(GroupId, wire::TrialBalance)>, ServeError> {
-        let Some(cut) = self.sums_at_cut(ShardQuery::TotalsAtCut, call).await? else {
+        let Some(cut) = self.totals_at_consistent_cut(ShardQuery::TotalsAtCut, call).await? else {
             return self.query_all_shards_and_decode(&ShardQuery::Totals, call).await;
         };
         let part = |(group, part): (GroupId, ShardStateAtCut)| {
@@ -141,11 +141,11 @@ impl Gateway {
     }
 
     /// Sums all shards at one point in time. Returns `None` if each shard is to be read separately instead.
-    async fn sums_at_cut(
+    async fn totals_at_consistent_cut(
         &self,
         query: fn(CutRequest) -> ShardQuery,
         call: &CallContext,
-    ) -> Result<Option<CutPartsByShard>, ServeError> {
+    ) -> Result<Option<ShardStatesAtCut>, ServeError> {
         // This node's copy of the directory suffices, so that the report does not need the directory's leader.
         let directory = self.context.router.directory();
         if call.allows_replica_reads
@@ -155,7 +155,7 @@ impl Gateway {
         {
             return Ok(None);
         }
-        match self.read_cut(CutRead { query, accounts: None }, call).await {
+        match self.read_consistent_cut(ConsistentCutRead { query, accounts: None }, call).await {
             // A shard with a full disk cannot append the entry that completes the cut, but the ledger must stay
             // readable.
             Err(ServeError::DiskFull(_)) => Ok(None),
@@ -174,18 +174,19 @@ impl Gateway {
     }
 
     /// Reads a cut, with the payers of transfers in flight adjusted to the payees' side.
-    fn read_cut<'a>(
+    fn read_consistent_cut<'a>(
         &'a self,
-        read: CutRead<'a>,
+        read: ConsistentCutRead<'a>,
         call: &'a CallContext,
-    ) -> BoxFuture<'a, Result<CutPartsByShard, ServeError>> {
+    ) -> BoxFuture<'a, Result<ShardStatesAtCut, ServeError>> {
         Box::pin(async move {
-            let mut lead = if read.accounts.is_some() { ACCOUNT_CUT_LEAD_TIME } else { TRIAL_BALANCE_LEAD };
+            let mut lead =
+                if read.accounts.is_some() { ACCOUNT_CUT_LEAD_TIME } else { TRIAL_BALANCE_CUT_LEAD_TIME };
             loop {
                 let (directory, started) = (self.context.router.directory(), Instant::now());
-                match self.attempt_cut(read, &directory, lead, call).await {
+                match self.try_read_consistent_cut(read, &directory, lead, call).await {
                     Ok(mut cut) => {
-                        self.align_payers_with_payees(&mut cut, &directory, call).await?;
+                        self.align_in_flight_transfer_sides(&mut cut, &directory, call).await?;
                         return Ok(cut);
                     }
                     Err(ServeError::Busy)
@@ -201,13 +202,13 @@ impl Gateway {
     }
 
     /// Reads the cut that is `lead` in the future. Returns `Busy` if a shard had already passed it.
-    async fn attempt_cut(
+    async fn try_read_consistent_cut(
         &self,
-        read: CutRead<'_>,
+        read: ConsistentCutRead<'_>,
         directory: &Directory,
         lead: Duration,
         call: &CallContext,
-    ) -> Result<CutPartsByShard, ServeError> {
+    ) -> Result<ShardStatesAtCut, ServeError> {
         let lead_ns = u64::try_from(lead.as_nanos()).unwrap_or(u64::MAX);
         let log_time = self.context.router.clocks().next_log_time().saturating_add(lead_ns);
         let due = Instant::now() + lead;
@@ -245,9 +246,9 @@ impl Gateway {
 
     /// Replaces the payer's side of each transfer in flight with the payee's side. A transfer to a shard
     /// outside the cut is left as it is.
-    async fn align_payers_with_payees(
+    async fn align_in_flight_transfer_sides(
         &self,
-        cut: &mut CutPartsByShard,
+        cut: &mut ShardStatesAtCut,
         directory: &Directory,
         call: &CallContext,
     ) -> Result<(), ServeError> {

@@ -58,7 +58,7 @@ fn needs_shard_authorization(permissions: &EffectivePermissions, kind_number: u1
 
 impl Gateway {
     /// Returns an error if any shard would deny the caller permission for its part of a request.
-    pub(super) async fn authorise_parts(
+    pub(super) async fn authorise_sub_batches(
         &self,
         kind_number: u16,
         parts: Vec<(GroupId, &[u8])>,
@@ -79,7 +79,7 @@ impl Gateway {
         if is_decided && !caller.is_approved {
             return Ok(());
         }
-        let (identity, call) = (identity.encode(), &call.leaders_only());
+        let (identity, call) = (identity.encode(), &call.with_leader_only_reads());
         let mut previews = Vec::new();
         for (group, body) in parts {
             let command = encode_access_preview_query(&identity, kind_number, body);

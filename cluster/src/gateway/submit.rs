@@ -6,7 +6,7 @@ mod merging;
 pub(super) use merging::TransferMerger;
 
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
-use crate::directory::batch_split::{self, BatchPartsByShard, UnroutedTransfers};
+use crate::directory::batch_split::{self, SubBatchesByShard, UnroutedTransfers};
 use crate::directory::command_content::CommandContent;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -66,7 +66,7 @@ impl Gateway {
         let directory = self.context.router.directory();
         match &directory.shards[..] {
             [] => Err(not_bootstrapped_error()),
-            [only] if !directory.may_have_clearing() => {
+            [only] if !directory.may_use_clearing_accounts() => {
                 let (bytes, leader) =
                     self.submit_to_shard(GroupId(only.group), kind_number, records, call).await?;
                 Ok((bytes, Some(leader)))
@@ -74,12 +74,12 @@ impl Gateway {
             _several if kind_number == kind::CREATE_ACCOUNTS => {
                 let parts = batch_split::split_accounts_by_shard(&directory, &records)
                     .map_err(ServeError::rejected)?;
-                let responses = self.submit_parts(kind_number, parts, call).await?;
+                let responses = self.submit_sub_batches(kind_number, parts, call).await?;
                 Ok((batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?, None))
             }
             _several => {
                 let routes = self.route_posts_and_voids(&directory, &records, call).await?;
-                let rejected = self.unmatched_price_reversals(&directory, &records, call).await?;
+                let rejected = self.invalid_sale_payment_reversals(&directory, &records, call).await?;
                 let split = routes.split_by_shard(&directory, &records, &rejected)?;
                 if split.parts.is_empty() && !split.unrouted.is_empty() {
                     self.check_grants_unchanged(call).await?;
@@ -89,15 +89,15 @@ impl Gateway {
                 let existing =
                     cross_shard_transfers::lookup_transfers(&self.context.router, &first_ids, call.deadline)
                         .await?;
-                let mut responses = self.submit_parts(kind_number, split.parts, call).await?;
-                responses.push(batch_split::unrouted_results(&split.unrouted, &existing));
+                let mut responses = self.submit_sub_batches(kind_number, split.parts, call).await?;
+                responses.push(batch_split::results_for_unrouted_transfers(&split.unrouted, &existing));
                 let results =
                     batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?;
                 let statuses = || {
                     let results = records::unpack_results(&results).unwrap_or_default();
                     results.iter().map(|result| u32::from(result.status)).collect()
                 };
-                self.burn_unmatched_event_ids(&routes, statuses, call).await?;
+                self.consume_unmatched_event_ids(&routes, statuses, call).await?;
                 Ok((results, None))
             }
         }
@@ -119,14 +119,14 @@ impl Gateway {
         Ok((response.bytes, response.leader))
     }
 
-    pub(super) async fn submit_parts(
+    pub(super) async fn submit_sub_batches(
         &self,
         kind_number: u16,
-        parts: BatchPartsByShard,
+        parts: SubBatchesByShard,
         call: &CallContext,
     ) -> Result<Vec<(Vec<usize>, Bytes)>, ServeError> {
         let bodies = parts.iter().map(|(group, part)| (*group, &part.records[..])).collect();
-        self.authorise_parts(kind_number, bodies, call).await?;
+        self.authorise_sub_batches(kind_number, bodies, call).await?;
         let mut tasks = Vec::new();
         for (group, part) in parts {
             let (router, merger, deadline) =
@@ -178,17 +178,18 @@ impl Gateway {
         let routes = self.route_posts_and_voids(&directory, records, call).await?;
         batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records)
             .map_err(ServeError::rejected)?;
-        let rejected = self.unmatched_price_reversals(&directory, records, call).await?;
+        let rejected = self.invalid_sale_payment_reversals(&directory, records, call).await?;
         let split = routes.split_by_shard(&directory, records, &rejected)?;
         let (parts, unroutable) = split.reject_if_cross_shard().map_err(ServeError::rejected)?;
-        let mut responses = self.submit_parts(kind::CREATE_TRANSFERS_WITH_BALANCES, parts, call).await?;
+        let mut responses =
+            self.submit_sub_batches(kind::CREATE_TRANSFERS_WITH_BALANCES, parts, call).await?;
         responses.extend(
             unroutable.iter().map(|unroutable| {
                 (unroutable.events.clone().collect(), encode_unrouted_receipts(unroutable))
             }),
         );
         let receipts = merge_responses(events, &responses, |part: wire::Receipts| part.receipts)?;
-        self.burn_unmatched_event_ids(
+        self.consume_unmatched_event_ids(
             &routes,
             || receipts.iter().map(|receipt| receipt.status).collect(),
             call,
@@ -198,7 +199,7 @@ impl Gateway {
     }
 
     /// Opens accounts with limits and opening balances.
-    pub(super) async fn submit_openings(
+    pub(super) async fn submit_account_openings(
         &self,
         records: Bytes,
         call: &CallContext,
@@ -215,22 +216,22 @@ impl Gateway {
         let directory = self.context.router.directory();
         let (events, parts) =
             batch_split::split_openings_by_shard(&directory, records).map_err(ServeError::rejected)?;
-        let responses = self.submit_parts(kind::OPEN_ACCOUNTS, parts, call).await?;
+        let responses = self.submit_sub_batches(kind::OPEN_ACCOUNTS, parts, call).await?;
         let openings = merge_responses(events, &responses, |part: wire::Openings| part.openings)?;
         Ok(wire::Openings { openings })
     }
 
     /// Submits limit changes.
-    pub(super) async fn submit_limits(
+    pub(super) async fn submit_limit_changes(
         &self,
         records: Bytes,
         call: &CallContext,
     ) -> Result<wire::Results, ServeError> {
         let content = CommandContent::Records(kind::SET_LIMITS, &records);
-        self.authorize_and_run(content, call, || self.submit_authorized_limits(&records, call)).await
+        self.authorize_and_run(content, call, || self.submit_authorized_limit_changes(&records, call)).await
     }
 
-    async fn submit_authorized_limits(
+    async fn submit_authorized_limit_changes(
         &self,
         records: &Bytes,
         call: &CallContext,
@@ -238,7 +239,7 @@ impl Gateway {
         let directory = self.context.router.directory();
         let (events, parts) =
             batch_split::split_limit_changes_by_shard(&directory, records).map_err(ServeError::rejected)?;
-        let responses = self.submit_parts(kind::SET_LIMITS, parts, call).await?;
+        let responses = self.submit_sub_batches(kind::SET_LIMITS, parts, call).await?;
         let results = merge_responses(events, &responses, |part: wire::Results| part.results)?;
         Ok(wire::Results { results })
     }
@@ -250,13 +251,13 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::ChainResults, ServeError> {
         let content = CommandContent::Records(kind::END_CHAINS, &records);
-        self.authorize_and_run(content, call, || self.chain_ends_admitted(&records, call)).await
+        self.authorize_and_run(content, call, || self.submit_authorized_chain_ends(&records, call)).await
     }
 }
 
 impl Gateway {
     /// Sends each command to its shard and returns the results in the original order.
-    pub(super) async fn submit_orders<T>(
+    pub(super) async fn submit_routed_commands<T>(
         &self,
         orders: Vec<(GroupId, T)>,
         kind_number: u16,
@@ -274,7 +275,7 @@ impl Gateway {
             .map(|(group, (indices, orders))| (group, indices, Bytes::from(encode(orders))))
             .collect();
         let previews = bodies.iter().map(|(group, _, body)| (*group, &body[..])).collect();
-        self.authorise_parts(kind_number, previews, call).await?;
+        self.authorise_sub_batches(kind_number, previews, call).await?;
         let tasks = bodies.into_iter().map(|(group, indices, body)| async move {
             let (response, _leader) = self.submit_to_shard(group, kind_number, body, call).await?;
             Ok((indices, response))

@@ -22,12 +22,12 @@ const VERIFY_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// The maximum number of rounds to wait for replicas to converge before comparing them as they are.
 const CONVERGENCE_ROUNDS_MAX: u32 = 20;
 /// The interval over which a shard's write rate is measured.
-const RATE_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
+const WRITE_RATE_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 /// The part of a call's deadline reserved for comparing replicas after their history is recalculated.
 const COMPARISON_TIME_RESERVE: Duration = Duration::from_secs(20);
 /// A replica that has not responded after this long is considered busy. One that rejects the request or is
 /// down fails sooner.
-const BUSY_THRESHOLD: Duration = Duration::from_secs(30);
+const REPLICA_BUSY_THRESHOLD: Duration = Duration::from_secs(30);
 /// The time within which a busy replica still responds to a cheap query.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time that a newly started replica may take to catch up.
@@ -145,7 +145,12 @@ impl Gateway {
 
     /// Returns a future log index after which a shard's replicas can be compared, or `None` if the log is
     /// idle.
-    async fn future_log_index(&self, group: GroupId, round: u32, deadline: Instant) -> Option<u64> {
+    async fn choose_comparison_log_index(
+        &self,
+        group: GroupId,
+        round: u32,
+        deadline: Instant,
+    ) -> Option<u64> {
         let index = async || {
             let response = self
                 .context
@@ -156,7 +161,7 @@ impl Gateway {
             <[u8; 8]>::try_from(&response.bytes[..]).ok().map(u64::from_le_bytes)
         };
         let before = index().await?;
-        tokio::time::sleep(RATE_SAMPLE_INTERVAL).await;
+        tokio::time::sleep(WRITE_RATE_SAMPLE_INTERVAL).await;
         let now = index().await?;
         let entries_per_interval = now.saturating_sub(before);
         // Leave enough time for the request to reach all replicas, and more in each round.
@@ -169,7 +174,7 @@ impl Gateway {
         let started_at = Instant::now();
         let result =
             self.context.router.query_replica(node, group, &ShardQuery::AuditHistory, deadline).await;
-        if result.is_ok() || started_at.elapsed() < BUSY_THRESHOLD {
+        if result.is_ok() || started_at.elapsed() < REPLICA_BUSY_THRESHOLD {
             return true;
         }
         // A hung replica fails this query too, and is reported when the replicas are compared.
@@ -207,7 +212,7 @@ impl Gateway {
     ) -> (Vec<wire::MemberAudit>, Vec<Finding>) {
         let caught_up_by = deadline.min(Instant::now() + CATCH_UP_TIMEOUT);
         for round in 1.. {
-            let after_index = self.future_log_index(group, round, deadline).await;
+            let after_index = self.choose_comparison_log_index(group, round, deadline).await;
             let shard_query = &after_index.map_or(ShardQuery::Audit, ShardQuery::AuditBehind);
             let requests = holders.iter().map(|node| async move {
                 let replica = (NodeId(*node), group);

@@ -10,11 +10,11 @@
 mod keys;
 
 use crate::config::TokensConfig;
-use crate::directory::command_content::{CommandContent, GatewayFacts};
+use crate::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE};
 use crate::error::ServeError;
 use crate::peer_request::{CallerContext, PeerRequest};
-use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
+use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::skipped::FailedCommand;
@@ -63,7 +63,7 @@ impl NodeAccess {
         (data, retention): (&Path, AuditFileLimits),
         tokens: Option<&TokensConfig>,
     ) -> io::Result<Self> {
-        let issuer = tokens.map(keys::build_watched_issuer).transpose().map_err(io::Error::other)?;
+        let issuer = tokens.map(keys::build_refreshing_issuer).transpose().map_err(io::Error::other)?;
         let audit = AuditLog::open(&data.join(AUDIT_DIRECTORY), retention)?;
         Ok(Self { audit: Some(audit), issuer, ..Self::for_internal_node(node) })
     }
@@ -317,7 +317,7 @@ pub(crate) fn reauthorise_peer_caller(
     if access.enforcement_mode() != EnforcementMode::Closed || !has_newer_grants || principal.is_none() {
         return Ok(());
     }
-    let facts = GatewayFacts::from_directory(directory);
+    let facts = GatewayAuthorisationFacts::from_directory(directory);
     let authorise = |content: CommandContent<'_>| {
         content.authorise(&facts.authoriser_for(principal.as_ref(), ApprovalRole::Maker))
     };

@@ -32,7 +32,7 @@ mod tests;
 pub use fen_encryption::Keys;
 use fen_encryption::keys;
 pub use fetch::{BackupOutcome, SnapshotSource, take_and_verify_backup, take_backup};
-pub use point_in_time::{InvalidTimestamp, RestorePoint, is_archived_without};
+pub use point_in_time::{InvalidTimestamp, RestorePoint, are_other_groups_archived};
 pub use restore::{
     RestoreOutcome, is_partially_restored, restore, restore_standby, restore_to_point_in_time,
 };
@@ -170,7 +170,7 @@ impl BackupDirectory {
     /// Reads a file, decrypting it if necessary.
     fn read(&self, path: &Path) -> Result<Vec<u8>, BackupError> {
         let bytes = self.storage.read(path).map_err(file_error(path))?;
-        if !keys::is_sealed(&bytes) {
+        if !keys::has_encryption_header(&bytes) {
             return Ok(bytes);
         }
         let rejected = |reason: String| BackupError::Rejected(format!("{}: {reason}", path.display()));
@@ -184,13 +184,13 @@ impl BackupDirectory {
     /// Returns whether a file of this size is stored correctly. If `is_valid` is given, the contents are also
     /// verified and must be encrypted with the newest key.
     fn has_valid_file(&self, path: &Path, size: u64, is_valid: Option<&ContentCheck<'_>>) -> bool {
-        let stored_size = size + self.keys.as_ref().map_or(0, |_| keys::SEAL_OVERHEAD_BYTES);
-        let is_newest = || match &self.keys {
-            Some(keys) => self.storage.read(path).is_ok_and(|bytes| keys.is_newest(&bytes)),
+        let stored_size = size + self.keys.as_ref().map_or(0, |_| keys::ENCRYPTION_OVERHEAD_BYTES);
+        let uses_newest_key = || match &self.keys {
+            Some(keys) => self.storage.read(path).is_ok_and(|bytes| keys.uses_newest_key(&bytes)),
             None => true,
         };
         let verify = |is_valid: &dyn Fn(&[u8]) -> bool| {
-            is_newest() && self.read(path).is_ok_and(|bytes| is_valid(&bytes))
+            uses_newest_key() && self.read(path).is_ok_and(|bytes| is_valid(&bytes))
         };
         self.storage.file_size(path).is_ok_and(|size| size == stored_size)
             && is_valid.map_or_else(|| self.has_decryption_key_for(path), verify)
@@ -201,7 +201,7 @@ impl BackupDirectory {
     fn has_decryption_key_for(&self, path: &Path) -> bool {
         let Some(keys) = &self.keys else { return true };
         self.storage
-            .read_file_prefix(path, keys::SEAL_OVERHEAD_BYTES)
+            .read_file_prefix(path, keys::ENCRYPTION_OVERHEAD_BYTES)
             .is_ok_and(|header| !keys.lacks_key_for(&header))
     }
 
@@ -211,7 +211,7 @@ impl BackupDirectory {
         let Some(last) = self.list_backups()?.pop() else { return Ok(()) };
         let Ok(manifest) = self.read_manifest(&last) else { return Ok(()) };
         let path = self.contents_list_path(&manifest.directory);
-        if !self.storage.read(&path).is_ok_and(|bytes| keys::is_sealed(&bytes)) {
+        if !self.storage.read(&path).is_ok_and(|bytes| keys::has_encryption_header(&bytes)) {
             return Ok(());
         }
         let reason = match &self.keys {

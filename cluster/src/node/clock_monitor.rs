@@ -5,7 +5,7 @@
 //! rotation, so its cost does not grow with the cluster. Only the directory's voters, which may have to run the
 //! balancer, probe all nodes.
 
-use super::clocks::{ClockSample, PeerClockMonitor, SKEW_MAX_NS, to_nanoseconds};
+use super::clocks::{CLOCK_SKEW_MAX_NS, ClockSample, PeerClockMonitor, to_nanoseconds};
 use super::router::ShardRouter;
 use fen_net::NodeId;
 use fen_raft::{ReplicationGroup, StateMachine};
@@ -22,7 +22,7 @@ const PEER_CLOCK_TIMEOUT: Duration = Duration::from_millis(400);
 const ROTATING_PEERS_PER_ROUND: usize = 2;
 
 /// Returns the peers to probe in a round: those that `is_watched` selects, and the next few of the others.
-fn peers_of_round(peers: &[u64], round: usize, is_watched: impl Fn(u64) -> bool) -> BTreeSet<u64> {
+fn peers_to_probe_in_round(peers: &[u64], round: usize, is_watched: impl Fn(u64) -> bool) -> BTreeSet<u64> {
     let (watched, others): (Vec<u64>, Vec<u64>) = peers.iter().partition(|peer| is_watched(**peer));
     let first = round.wrapping_mul(ROTATING_PEERS_PER_ROUND).checked_rem(others.len()).unwrap_or(0);
     watched.iter().chain(others.iter().cycle().skip(first).take(ROTATING_PEERS_PER_ROUND)).copied().collect()
@@ -38,7 +38,7 @@ async fn compare_peer_clocks(clocks: &PeerClockMonitor, router: &ShardRouter, ro
         watched.extend(status.voters.into_iter().chain(status.learners));
     }
     let peers: Vec<u64> = directory.nodes.keys().copied().filter(|id| *id != local.0).collect();
-    let selected = peers_of_round(&peers, round, |peer| {
+    let selected = peers_to_probe_in_round(&peers, round, |peer| {
         watches_all || watched.contains(&NodeId(peer)) || clocks.has_missed_probe(peer)
     });
     let peers = directory.nodes.iter().filter(|(id, _)| selected.contains(id));
@@ -109,7 +109,7 @@ async fn step_down_if_skewed<M: StateMachine>(
         let offsets = clocks.peer_offsets_ms();
         // This node's clock is the skewed one, so a voter with a large offset from it belongs to the majority.
         let has_correct_clock =
-            |node: &NodeId| offsets.get(&node.0).is_some_and(|ms| ms.abs() > SKEW_MAX_NS / 1_000_000);
+            |node: &NodeId| offsets.get(&node.0).is_some_and(|ms| ms.abs() > CLOCK_SKEW_MAX_NS / 1_000_000);
         let voters =
             status.lag.iter().filter(|(node, _)| status.voters.contains(node) && has_correct_clock(node));
         if let Some((to, _)) = voters.min_by_key(|(_, lag)| **lag) {
@@ -135,7 +135,7 @@ mod tests {
             let peers: Vec<u64> = (1..=nodes).collect();
             let mut reached = BTreeSet::new();
             for round in 7..7 + peers.len().div_ceil(ROTATING_PEERS_PER_ROUND) {
-                let selected = peers_of_round(&peers, round, |peer| peer <= 3);
+                let selected = peers_to_probe_in_round(&peers, round, |peer| peer <= 3);
                 assert!(selected.len() <= 3 + ROTATING_PEERS_PER_ROUND);
                 assert!(peers.iter().take(3).all(|peer| selected.contains(peer)));
                 reached.extend(selected);

@@ -22,13 +22,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Maximum age of a usable sample.
-const SAMPLE_AGE_MAX: Duration = Duration::from_secs(5);
+const CLOCK_SAMPLE_AGE_MAX: Duration = Duration::from_secs(5);
 /// Number of consecutive missed clock samples after which a peer is considered unresponsive. A busy peer may
 /// miss a few.
 const MISSED_CLOCK_SAMPLES_MAX: u32 = 5;
 /// The skew threshold. Clocks synchronised over the network differ by a few milliseconds, so this offset
 /// means that one is not synchronised.
-pub(super) const SKEW_MAX_NS: i64 = 1_000_000_000;
+pub(super) const CLOCK_SKEW_MAX_NS: i64 = 1_000_000_000;
 
 /// The latest clock sample from a peer.
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +65,7 @@ impl ProposalClock for PeerClockMonitor {
         let now = self.system_clock.now();
         let (at, last_value) = *lock_ignoring_poison(&self.compared);
         let expected = last_value.saturating_add(to_nanoseconds(at.elapsed()));
-        let is_jump = now > expected.saturating_add(SKEW_MAX_NS.unsigned_abs());
+        let is_jump = now > expected.saturating_add(CLOCK_SKEW_MAX_NS.unsigned_abs());
         if is_jump && !self.system_clock.may_jump() { expected } else { now }
     }
 
@@ -98,7 +98,7 @@ impl PeerClockMonitor {
     /// Returns how far each recently sampled peer is ahead of this node, in milliseconds.
     pub(crate) fn peer_offsets_ms(&self) -> BTreeMap<u64, i64> {
         let samples = lock_ignoring_poison(&self.samples);
-        let fresh = samples.iter().filter(|(_, samples)| samples.at.elapsed() < SAMPLE_AGE_MAX);
+        let fresh = samples.iter().filter(|(_, samples)| samples.at.elapsed() < CLOCK_SAMPLE_AGE_MAX);
         fresh.map(|(node, samples)| (*node, samples.ahead_ns / 1_000_000)).collect()
     }
 
@@ -107,7 +107,7 @@ impl PeerClockMonitor {
         let samples = lock_ignoring_poison(&self.samples);
         samples
             .get(&node)
-            .filter(|samples| samples.at.elapsed() < SAMPLE_AGE_MAX && samples.data_dir_id != 0)
+            .filter(|samples| samples.at.elapsed() < CLOCK_SAMPLE_AGE_MAX && samples.data_dir_id != 0)
             .map(|samples| samples.data_dir_id)
     }
 
@@ -126,7 +126,7 @@ impl PeerClockMonitor {
         let offsets = self.peer_offsets_ms();
         let others = voters.iter().filter(|voter| **voter != local);
         let others: Vec<i64> = others.filter_map(|voter| offsets.get(&voter.0).copied()).collect();
-        let threshold_ms = SKEW_MAX_NS / 1_000_000;
+        let threshold_ms = CLOCK_SKEW_MAX_NS / 1_000_000;
         let ahead = others.iter().filter(|offset| **offset > threshold_ms).count();
         let behind = others.iter().filter(|offset| **offset < -threshold_ms).count();
         ahead.max(behind) * 2 > voters.len()

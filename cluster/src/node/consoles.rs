@@ -136,7 +136,7 @@ impl ShardRouter {
             context.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
         match request {
             ConsoleRequest::Login(hash) => encode_json(&context.logins.lookup(&hash)),
-            ConsoleRequest::Learn(login) => encode_json(&context.logins.apply_replicated(&login)),
+            ConsoleRequest::Learn(login) => encode_json(&context.logins.apply_replicated_login(&login)),
             ConsoleRequest::Audit(query) => encode_json(&context.local_audit_lines(query).await?),
             ConsoleRequest::Refuses(certificates) => {
                 let ids = certificates.iter().map(|id| CertificateId::from_text(id));

@@ -134,13 +134,13 @@ async fn run_blocking<T: Send + 'static>(
 
 impl NodeContext {
     /// Performs a linearizable read of a shard's records. Fails unless this node is the shard's leader.
-    async fn leader_view(&self, group: GroupId) -> Result<CustomerRecordsView, ServeError> {
+    async fn read_records_as_leader(&self, group: GroupId) -> Result<CustomerRecordsView, ServeError> {
         let proposer = self.router.proposer(group).ok_or(ServeError::NotLeader(None))?;
         Ok(proposer.group().read(|machine| machine.books().customer_records_view()).await?)
     }
 
     /// Returns the records of this node's replica of a shard, which may be stale.
-    async fn replica_view(&self, group: GroupId) -> Result<CustomerRecordsView, ServeError> {
+    async fn read_local_replica_records(&self, group: GroupId) -> Result<CustomerRecordsView, ServeError> {
         let proposer = self.router.proposer(group).ok_or(ServeError::NotLeader(None))?;
         Ok(proposer.group().read_local(|machine| machine.books().customer_records_view()).await?)
     }

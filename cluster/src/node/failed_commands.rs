@@ -108,7 +108,7 @@ mod tests {
 
     /// Node 1 reports first and only once, as release 0.3.0 does. Returns how many commands are skipped after
     /// node 2 has failed at `entry`.
-    fn skipped_after_failure_at(entry: u64) -> usize {
+    fn skipped_count_after_failure_at(entry: u64) -> usize {
         let node =
             |id: u64| (id, NodeEntry { peer_address: format!("h:{id}"), client_address: format!("h:{id}1") });
         let mut directory = Directory::default();
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn quorum_depends_on_the_log_position_and_not_on_the_message() {
-        assert_eq!((skipped_after_failure_at(8), skipped_after_failure_at(9)), (1, 0));
+    fn failure_reports_are_matched_by_log_position_not_message() {
+        assert_eq!((skipped_count_after_failure_at(8), skipped_count_after_failure_at(9)), (1, 0));
     }
 }

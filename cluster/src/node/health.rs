@@ -116,7 +116,7 @@ impl NodeContext {
         let now = jiff::Timestamp::now().as_second();
         let backup = *self.health.backup.lock().await;
         let expires_at = host.and_then(|host| host.credentials.as_ref()?.expires_at());
-        let exclusions = self.exclusion_findings();
+        let exclusions = self.group_exclusion_findings();
         let rejected_peers = self.router.rejected_peers().into_iter().map(|(node, _, reason)| {
             Finding::new(FindingCode::PeerRejected, encode_rejected_node(node, reason)).on_node(node)
         });
@@ -143,7 +143,7 @@ impl NodeContext {
     }
 
     /// Returns why this node does not take part in its groups: peers that reject it, and stopped replicas.
-    fn exclusion_findings(&self) -> Vec<Finding> {
+    fn group_exclusion_findings(&self) -> Vec<Finding> {
         let directory = self.router.directory();
         // Ignore rejections from nodes of other clusters, which may have been probed for joining. Keep those that
         // indicate a lost disk: this node then has no cluster directory, or the peer reports a different data

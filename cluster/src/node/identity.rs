@@ -203,7 +203,7 @@ mod tests {
     use fen_store::disk::MemoryDisk;
 
     #[test]
-    fn directory_keeps_its_id_and_counts_starts() {
+    fn data_directory_keeps_its_id_and_counts_node_starts() {
         let disk = MemoryDisk::new();
         let (first, second) =
             (DataDirectoryIdentity::open(&disk).unwrap(), DataDirectoryIdentity::open(&disk).unwrap());
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn directory_of_earlier_release_opens_on_full_disk() {
+    fn data_directory_of_earlier_release_opens_on_full_disk() {
         let disk = MemoryDisk::new();
         let file = disk.create(Path::new(IDENTITY_FILE_NAME)).unwrap();
         file.write_at(&[7_u64.to_le_bytes(), (!7_u64).to_le_bytes()].concat(), 0).unwrap();

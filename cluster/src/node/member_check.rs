@@ -87,7 +87,7 @@ impl NodeContext {
     }
 
     /// Checks that the active behaviour version supports the directory changes added after the first version.
-    pub(crate) fn check_supports_leaving(&self) -> Result<(), ServeError> {
+    pub(crate) fn check_supports_node_removal(&self) -> Result<(), ServeError> {
         let active = self.router.directory().behaviour;
         if active >= LEAVING_SINCE {
             return Ok(());

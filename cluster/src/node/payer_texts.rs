@@ -39,8 +39,8 @@ const TEXT_KEYS_PER_RESPONSE_MAX: usize = 10_000;
 /// The file extensions of a key: while uploading, when complete (with a separate one for files with loans),
 /// and when erased.
 const UPLOADING_EXTENSION: &str = "coming";
-const WITHOUT_LOANS_EXTENSION: &str = "plain";
-const WITH_LOANS_EXTENSION: &str = "loans";
+const PLAIN_TEXTS_FILE_EXTENSION: &str = "plain";
+const LOAN_TEXTS_FILE_EXTENSION: &str = "loans";
 const ERASED_EXTENSION: &str = "erased";
 
 /// A node's local text store. Cheap to clone.
@@ -67,7 +67,7 @@ fn parse_erased_range(kind: &str) -> Option<(u64, u64)> {
     Some((offset.parse().ok()?, length.parse().ok()?))
 }
 
-fn digest_of_names(names: &BTreeSet<String>) -> Sha256Digest {
+fn digest_of_file_names(names: &BTreeSet<String>) -> Sha256Digest {
     let mut hash = Sha256::new();
     for name in names {
         hash.update(name);
@@ -119,7 +119,7 @@ impl RemittanceTextStore {
             RemittanceTextsRequest::Read(query) => self.read(&query)?.encode_to_vec().into(),
             RemittanceTextsRequest::List(query) => {
                 let keys = self.list_keys_after(records::wide(query.key), query.of_loans)?;
-                ids_message(keys).encode_to_vec().into()
+                keys_to_wire_ids(keys).encode_to_vec().into()
             }
             RemittanceTextsRequest::Erase(query) => {
                 self.erase(&query)?;
@@ -127,7 +127,7 @@ impl RemittanceTextStore {
             }
             RemittanceTextsRequest::Names(peer_digest, after) => {
                 let names = self.list_stored_names()?;
-                if digest_of_names(&names) == peer_digest {
+                if digest_of_file_names(&names) == peer_digest {
                     return Ok(Bytes::new());
                 }
                 let remaining = names.range::<str, _>((Bound::Excluded(&*after), Bound::Unbounded));
@@ -180,7 +180,7 @@ impl RemittanceTextStore {
         file.sync()?;
         self.disk.rename(
             &upload_path,
-            &path(key, if chunk.has_loans { WITH_LOANS_EXTENSION } else { WITHOUT_LOANS_EXTENSION }),
+            &path(key, if chunk.has_loans { LOAN_TEXTS_FILE_EXTENSION } else { PLAIN_TEXTS_FILE_EXTENSION }),
         )?;
         self.disk.sync_dir(Path::new(REMITTANCE_TEXTS_DIR))
     }
@@ -203,11 +203,11 @@ impl RemittanceTextStore {
 
     /// Opens a file's texts, if they are complete.
     fn open(&self, key: u128) -> io::Result<Option<Arc<dyn File>>> {
-        let plain = none_if_not_found(self.disk.open(&path(key, WITHOUT_LOANS_EXTENSION)))?;
+        let plain = none_if_not_found(self.disk.open(&path(key, PLAIN_TEXTS_FILE_EXTENSION)))?;
         if plain.is_some() {
             Ok(plain)
         } else {
-            none_if_not_found(self.disk.open(&path(key, WITH_LOANS_EXTENSION)))
+            none_if_not_found(self.disk.open(&path(key, LOAN_TEXTS_FILE_EXTENSION)))
         }
     }
 
@@ -226,7 +226,8 @@ impl RemittanceTextStore {
         let names = none_if_not_found(self.disk.list(Path::new(REMITTANCE_TEXTS_DIR)))?.unwrap_or_default();
         let keys = names.iter().filter_map(|name| {
             let (key, kind) = name.split_once('.')?;
-            let matches = kind == WITH_LOANS_EXTENSION || (kind == WITHOUT_LOANS_EXTENSION && !loans_only);
+            let matches =
+                kind == LOAN_TEXTS_FILE_EXTENSION || (kind == PLAIN_TEXTS_FILE_EXTENSION && !loans_only);
             u128::from_str_radix(key, 16).ok().filter(|key| matches && *key > after)
         });
         Ok(keys.take(TEXT_KEYS_PER_RESPONSE_MAX).collect())
@@ -239,7 +240,7 @@ impl RemittanceTextStore {
             return self.erase_range(key, query.offset, query.length);
         }
         self.write_tombstone(key, ERASED_EXTENSION)?;
-        for kind in [UPLOADING_EXTENSION, WITHOUT_LOANS_EXTENSION, WITH_LOANS_EXTENSION] {
+        for kind in [UPLOADING_EXTENSION, PLAIN_TEXTS_FILE_EXTENSION, LOAN_TEXTS_FILE_EXTENSION] {
             none_if_not_found(self.disk.remove(&path(key, kind)))?;
         }
         self.disk.sync_dir(Path::new(REMITTANCE_TEXTS_DIR))
@@ -276,7 +277,7 @@ fn overwrite_with_zeros(file: &dyn File, offset: u64, length: u64) -> io::Result
     file.write_at(&vec![0; usize::try_from(length).map_err(io::Error::other)?], offset)
 }
 
-fn ids_message(keys: impl IntoIterator<Item = u128>) -> wire::Ids {
+fn keys_to_wire_ids(keys: impl IntoIterator<Item = u128>) -> wire::Ids {
     wire::Ids { ids: keys.into_iter().map(|key| records::halves(key).unwrap_or_default()).collect() }
 }
 
@@ -291,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_are_readable_when_complete_until_erased() {
+    fn remittance_texts_are_readable_from_upload_until_erasure() {
         let store = RemittanceTextStore::new(Arc::new(MemoryDisk::new()), Executor::Threads);
         let read = |offset, length| {
             store

@@ -6,7 +6,8 @@ use std::time::Duration;
 /// The number of buckets. With eight per power of two, a reported value is at most an eighth too high.
 const LATENCY_BUCKET_COUNT: usize = 320;
 
-static COUNTS: [AtomicU32; LATENCY_BUCKET_COUNT] = [const { AtomicU32::new(0) }; LATENCY_BUCKET_COUNT];
+static LATENCY_BUCKET_COUNTERS: [AtomicU32; LATENCY_BUCKET_COUNT] =
+    [const { AtomicU32::new(0) }; LATENCY_BUCKET_COUNT];
 
 /// Returns whether a call, identified by its metrics label, submits payments.
 pub(crate) fn is_payment_call(call: &str) -> bool {
@@ -34,12 +35,12 @@ fn bucket_upper_bound_us(bucket: usize) -> u64 {
 /// Records one latency.
 pub(crate) fn record_latency(latency: Duration) {
     let us = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX);
-    COUNTS[latency_bucket_index(us)].fetch_add(1, Ordering::Relaxed);
+    LATENCY_BUCKET_COUNTERS[latency_bucket_index(us)].fetch_add(1, Ordering::Relaxed);
 }
 
 /// Returns the 99th percentile latency since the last call in microseconds, or 0 if there were no payments.
 pub(crate) fn take_p99_us() -> u64 {
-    let counts = COUNTS.each_ref().map(|count| u64::from(count.swap(0, Ordering::Relaxed)));
+    let counts = LATENCY_BUCKET_COUNTERS.each_ref().map(|count| u64::from(count.swap(0, Ordering::Relaxed)));
     p99_latency_us(&counts)
 }
 

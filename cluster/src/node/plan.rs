@@ -27,7 +27,7 @@ pub(crate) struct BalancerView {
 
 impl ReconcilerPlan {
     /// Returns the steps for `directory`, which may be newer than the one that was compared.
-    pub(crate) fn steps_for_directory(&self, directory: &Arc<Directory>) -> Vec<String> {
+    pub(crate) fn pending_reconciler_steps(&self, directory: &Arc<Directory>) -> Vec<String> {
         if self.compared.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory)) {
             return self.steps.clone();
         }

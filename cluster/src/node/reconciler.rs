@@ -16,7 +16,7 @@ use crate::error::ServeError;
 use crate::node::plan::{BalancerView, ReconcilerPlan};
 use crate::node::router::ShardRouter;
 use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuery};
-use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
+use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
 use crate::shard::membership::{self, MembershipStep, next_membership_step};
@@ -46,7 +46,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 /// Runs until the node stops.
 pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, config: BalancerConfig) {
     let mut changes = router.subscribe_to_directory();
-    let mut stalls = DayEndStalls::new();
+    let mut stalls = DayEndProgressByShard::new();
     let mut timers = BalancerTimers::new(config.clone());
     loop {
         let directory = changes.borrow_and_update().clone();
@@ -80,12 +80,12 @@ pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, c
 
 /// Each shard's business date and the time since which it is unchanged, while a day is being closed. The
 /// caller that requested the day-end drives it; the reconciler only resumes abandoned work.
-type DayEndStalls = BTreeMap<u32, (Option<i32>, Instant)>;
+type DayEndProgressByShard = BTreeMap<u32, (Option<i32>, Instant)>;
 
 struct ReconcilerRound<'a> {
     router: &'a ShardRouter,
     directory: &'a Directory,
-    stalls: &'a mut DayEndStalls,
+    stalls: &'a mut DayEndProgressByShard,
     timers: &'a mut BalancerTimers,
     /// The leader of each group that has responded in this round.
     leaders: BTreeMap<u32, u64>,
@@ -111,7 +111,7 @@ impl ReconcilerRound<'_> {
                 self.activate_behaviour(shard).await;
                 self.propagate_grants(shard).await;
                 self.register_products(shard).await;
-                self.close_days(shard).await;
+                self.catch_up_day_end(shard).await;
             }
         }
         if self.router.read_only_reason().is_none() {
@@ -290,7 +290,7 @@ impl ReconcilerRound<'_> {
         if shard.behaviour < GRANTS_SINCE {
             return;
         }
-        while let Some(update) = self.directory.access.next_shard_update(since) {
+        while let Some(update) = self.directory.access.next_grants_update(since) {
             let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
             let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::REPLACE_GRANTS, body });
             if let Err(error) = self.request_from_leader(GroupId(group), &request).await {
@@ -337,7 +337,7 @@ impl ReconcilerRound<'_> {
     }
 
     /// Closes days on a shard that lags behind the others because it is new or its day-end was interrupted.
-    async fn close_days(&mut self, shard: &ShardEntry) {
+    async fn catch_up_day_end(&mut self, shard: &ShardEntry) {
         let Some(through) = self.directory.closed_through else { return };
         let group = GroupId(shard.group);
         let date = match self.request_from_leader(group, &PeerRequest::Read(ShardQuery::BusinessDate)).await {

@@ -73,7 +73,7 @@ pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) 
                 tracing::error!(group = group.0, fault = %error, "index repair failed");
             }
         }
-        for error in journal.take_repaired() {
+        for error in journal.take_repaired_errors() {
             tracing::warn!(group = group.0, fault = %error, "index repaired");
             record_corruption_metric("index", "found");
             record_corruption_metric("index", "mended");

@@ -281,7 +281,7 @@ impl ShardRouter {
                 // One full disk must not block payments, so wait for the leader to transfer leadership.
                 ServeError::DiskFull(_)
                     if Instant::now() < failover_deadline
-                        && self.can_commit_without(group, &disk_full_nodes) =>
+                        && self.has_quorum_without_nodes(group, &disk_full_nodes) =>
                 {
                     NO_LEADER_RETRY_DELAY
                 }
@@ -358,7 +358,7 @@ impl ShardRouter {
     }
 
     /// Returns whether a quorum of a shard's replicas remains once those with full disks are excluded.
-    fn can_commit_without(&self, group: GroupId, disk_full_nodes: &BTreeSet<u64>) -> bool {
+    fn has_quorum_without_nodes(&self, group: GroupId, disk_full_nodes: &BTreeSet<u64>) -> bool {
         let directory = self.directory();
         let has_disk_space = |holder: &&u64| !disk_full_nodes.contains(holder);
         directory.shard_entry(group).is_some_and(|shard| {
@@ -417,7 +417,7 @@ impl ShardRouter {
             }
         };
         tokio::select! {
-            response = self.request_node_within(target, group, request, SLOW_QUERY_TIMEOUT) => response,
+            response = self.request_node_with_timeout(target, group, request, SLOW_QUERY_TIMEOUT) => response,
             leader = later_leader => Err(ServeError::NotLeader(Some(leader))),
         }
     }
@@ -429,12 +429,12 @@ impl ShardRouter {
         request: &PeerRequest,
     ) -> Result<Bytes, ServeError> {
         let is_slow =
-            matches!(request, PeerRequest::Read(read) | PeerRequest::StaleRead(read) if read.takes_long());
+            matches!(request, PeerRequest::Read(read) | PeerRequest::StaleRead(read) if read.is_slow_query());
         let timeout = if is_slow { SLOW_QUERY_TIMEOUT } else { PEER_TIMEOUT };
-        self.request_node_within(target, group, request, timeout).await
+        self.request_node_with_timeout(target, group, request, timeout).await
     }
 
-    async fn request_node_within(
+    async fn request_node_with_timeout(
         &self,
         target: NodeId,
         group: GroupId,

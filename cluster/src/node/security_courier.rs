@@ -52,13 +52,15 @@ async fn deliver_outbox(router: &ShardRouter, proposer: &Proposer) {
     // A stale outbox is safe to deliver, so the read needs no quorum.
     let outbox = proposer.group().read_local(|machine| machine.shard().book().security_outbox());
     let Ok(messages) = outbox.await else { return };
-    if let Err(error) = deliver_security_messages(router, messages, Instant::now() + DELIVERY_TIMEOUT).await {
+    if let Err(error) =
+        deliver_loan_security_messages(router, messages, Instant::now() + DELIVERY_TIMEOUT).await
+    {
         tracing::debug!(shard = proposer.group().id().0, %error, "security messages will be sent again");
     }
 }
 
 /// Delivers messages and their replies. A shard that fails does not keep messages from reaching the others.
-pub(crate) async fn deliver_security_messages(
+pub(crate) async fn deliver_loan_security_messages(
     router: &ShardRouter,
     messages: Vec<AgreementOrder>,
     deadline: Instant,
@@ -66,7 +68,7 @@ pub(crate) async fn deliver_security_messages(
     let deliveries = group_by_shard(router, messages).into_iter().map(|(group, messages)| async move {
         for chunk in messages.chunks(MESSAGES_PER_COMMAND_MAX) {
             submit_messages_to_shard(router, group, chunk, deadline).await?;
-            submit(router, preview_replies_from_shard(router, group, chunk, deadline).await?, deadline)
+            submit(router, preview_security_on_shard(router, group, chunk, deadline).await?, deadline)
                 .await?;
         }
         Ok::<(), ServeError>(())
@@ -75,7 +77,7 @@ pub(crate) async fn deliver_security_messages(
 }
 
 /// Returns the replies of the shards that the operations are addressed to, without applying anything.
-pub(crate) async fn preview_replies(
+pub(crate) async fn preview_loan_security_replies(
     router: &ShardRouter,
     operations: Vec<AgreementOrder>,
     deadline: Instant,
@@ -83,7 +85,7 @@ pub(crate) async fn preview_replies(
     let parts = group_by_shard(router, operations);
     let queries = parts
         .iter()
-        .map(|(group, operations)| preview_replies_from_shard(router, *group, operations, deadline));
+        .map(|(group, operations)| preview_security_on_shard(router, *group, operations, deadline));
     let replies: Result<Vec<Vec<AgreementOrder>>, ServeError> = join_all(queries).await.into_iter().collect();
     Ok(replies?.concat())
 }
@@ -132,7 +134,7 @@ async fn submit_messages_to_shard(
         .map(drop)
 }
 
-async fn preview_replies_from_shard(
+async fn preview_security_on_shard(
     router: &ShardRouter,
     group: GroupId,
     operations: &[AgreementOrder],

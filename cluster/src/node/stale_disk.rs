@@ -12,7 +12,7 @@ use super::router::ShardRouter;
 use crate::error::NodeError;
 use crate::peer_request::PeerRequest;
 use fen_net::{
-    DiskHistory, Incarnation, Link, LinkPool, NetError, NodeId, NodeStart, ObservedDisk, StreamKind,
+    DiskHistory, Incarnation, Link, LinkPool, NetError, NodeId, NodeStart, ObservedDiskState, StreamKind,
 };
 use fen_raft::{Executor, GroupId, LogWitness};
 use futures_util::future::join_all;
@@ -89,9 +89,9 @@ impl DiskHistory for DiskIdentityRecords {
         self.start_count
     }
 
-    fn observed(&self, peer: NodeId) -> ObservedDisk {
+    fn observed(&self, peer: NodeId) -> ObservedDiskState {
         let start = self.peers.lock().unwrap_or_else(PoisonError::into_inner).get(&peer.0).copied();
-        ObservedDisk { start: start.unwrap_or_default(), logs: self.logs.observed_logs(peer) }
+        ObservedDiskState { start: start.unwrap_or_default(), logs: self.logs.observed_logs(peer) }
     }
 
     fn record_start(&self, peer: NodeId, start: NodeStart) {
@@ -101,7 +101,7 @@ impl DiskHistory for DiskIdentityRecords {
         }
     }
 
-    fn describe_state_missing_from_disk(&self, seen: &ObservedDisk) -> Option<String> {
+    fn describe_state_missing_from_disk(&self, seen: &ObservedDiskState) -> Option<String> {
         if seen.start.data_dir_id != self.incarnation.data_dir_id {
             return None;
         }
@@ -121,7 +121,7 @@ impl DiskHistory for DiskIdentityRecords {
                 seen.start.number
             ));
         }
-        seen.logs.iter().find_map(|log| self.logs.describe_missing(log))
+        seen.logs.iter().find_map(|log| self.logs.describe_missing_log_state(log))
     }
 }
 
@@ -187,7 +187,7 @@ pub(crate) async fn handshake_with_peers(links: &LinkPool, router: &ShardRouter)
         handshake_with_retry(links, node, links.link_to(node, &address, StreamKind::Forward))
     });
     join_all(handshakes).await;
-    let Err(reason) = links.peer_versions().start_participating() else { return Ok(()) };
+    let Err(reason) = links.peer_versions().start_raft_participation() else { return Ok(()) };
     notify_peers(links, router).await;
     Err(NodeError::StaleDisk(reason.to_string()))
 }
@@ -209,14 +209,14 @@ pub(crate) async fn watch_for_stale_disks(
     stale_reason: watch::Sender<Option<String>>,
 ) {
     let withdrawal = async {
-        stale_reason.send_replace(Some(withdraw_when_stale(&links, &router).await));
+        stale_reason.send_replace(Some(stop_groups_when_disk_is_stale(&links, &router).await));
     };
     tokio::join!(records.persist_peer_starts(executor), withdrawal);
 }
 
 /// Waits until a peer reports that this node's disk is outdated, then stops all groups and returns the
 /// reason.
-async fn withdraw_when_stale(links: &LinkPool, router: &ShardRouter) -> String {
+async fn stop_groups_when_disk_is_stale(links: &LinkPool, router: &ShardRouter) -> String {
     let mut stale = links.peer_versions().stale_disk();
     let detected = stale.wait_for(Option::is_some).await.map(|reason| reason.clone());
     let Ok(Some(reason)) = detected else { return std::future::pending().await };
@@ -242,16 +242,16 @@ mod tests {
     }
 
     /// Returns a peer's observation of a start.
-    fn sample_observation(records: &DiskIdentityRecords) -> ObservedDisk {
+    fn sample_observation(records: &DiskIdentityRecords) -> ObservedDiskState {
         let Incarnation { data_dir_id: folder, start_id: start } = records.incarnation();
-        ObservedDisk {
+        ObservedDiskState {
             start: NodeStart { data_dir_id: folder, number: records.start_count, nonce: start },
             logs: Vec::new(),
         }
     }
 
     #[test]
-    fn stale_copy_is_detected_after_many_restarts() {
+    fn stale_disk_copy_is_detected_after_many_restarts() {
         let disk = MemoryDisk::new();
         let first = open_test_records(&disk);
         let image = disk.durable_copy();

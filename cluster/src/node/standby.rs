@@ -33,7 +33,7 @@ pub(crate) mod status;
 
 use super::router::ShardRouter;
 use crate::environment::NodeEnvironment;
-use fence::FenceWatch;
+use fence::SiteFencePoller;
 use follower::StandbyReplicator;
 
 /// Checks whether this site is fenced, then returns the node's two-site background task, which runs until the
@@ -45,7 +45,7 @@ pub(crate) async fn start(
 ) -> impl Future<Output = ()> + Send + use<> {
     let (executor, archive) = (environment.executor.clone(), environment.archive.clone());
     let reports = progress::poll_standby_reports(router.clone(), executor.clone(), cluster, archive.clone());
-    let fence = FenceWatch::new(router.clone(), executor.clone(), (cluster, archive));
+    let fence = SiteFencePoller::new(router.clone(), executor.clone(), (cluster, archive));
     fence.check_at_startup().await;
     let follower = StandbyReplicator::new(router, executor, environment.followed_archive.clone());
     async move {

@@ -3,7 +3,7 @@
 //! **Invariants.** The cluster directory's version is raised only after every node has just confirmed that
 //! its binary supports it. The reconciler then writes the version to each shard's log, and from that entry on
 //! the shard's replicas follow it, whichever release they run. A binary that is too old for the active
-//! version cannot continue: [`is_too_old`] stops its node, its peers reject it, and it does not open a book
+//! version cannot continue: [`release_too_old_reason`] stops its node, its peers reject it, and it does not open a book
 //! at that version.
 //!
 //! Tested in `tests/upgrade.rs` with a rolling upgrade between two releases under load.
@@ -17,7 +17,7 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 /// Returns an error message if this binary does not support the cluster directory's behaviour version.
-pub(crate) fn is_too_old(release: ReleaseVersions, directory: &Directory) -> Option<String> {
+pub(crate) fn release_too_old_reason(release: ReleaseVersions, directory: &Directory) -> Option<String> {
     (directory.behaviour > release.behaviour).then(|| {
         format!(
             "the cluster is at behaviour version {}, but this release supports at most {}: install \

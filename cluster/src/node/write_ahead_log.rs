@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// Maximum number of bytes that the log stages for one write.
-const STAGING_BYTES_MAX: usize = 8 << 20;
+const LOG_WRITE_BUFFER_BYTES_MAX: usize = 8 << 20;
 
 /// Opens the log and recovers the entries of all its groups.
 pub(crate) fn open(
@@ -22,8 +22,8 @@ pub(crate) fn open(
     // node's.
     let identity = u64::try_from(cluster.0 & u128::from(u64::MAX)).unwrap_or(0) ^ config.node.rotate_left(32);
     let segment_bytes = config.limits.segment_mb << 20;
-    let staging_bytes =
-        usize::try_from(segment_bytes / 2).map_or(STAGING_BYTES_MAX, |half| half.min(STAGING_BYTES_MAX));
+    let staging_bytes = usize::try_from(segment_bytes / 2)
+        .map_or(LOG_WRITE_BUFFER_BYTES_MAX, |half| half.min(LOG_WRITE_BUFFER_BYTES_MAX));
     let options = WalOptions { segment_bytes, staging_bytes, ..WalOptions::new(identity) };
     LogWriter::open(executor, disk, Path::new("log"), &options, config.limits.cache_mb << 20)
 }

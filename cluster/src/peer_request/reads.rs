@@ -40,7 +40,7 @@ macro_rules! queries {
 
         impl ShardQuery {
             /// Returns whether the query is slow on a large book.
-            pub(crate) fn takes_long(&self) -> bool {
+            pub(crate) fn is_slow_query(&self) -> bool {
                 let cost = match self {
                     $(Self::$name { .. } => QueryCost::$cost,)*
                 };
@@ -155,7 +155,7 @@ queries! {
     /// The amounts that a user was allowed to move without approval today across all shards; sent to the
     /// first shard. Returns [`DailyTotal`](fen_access::day_sums::DailyTotal)s as JSON.
     Quick AllowedToday(person: wire::Command);
-    /// The details that loan events leave for the ledger to determine. Returns JSON with an `OrderDetails`
+    /// The details that loan events leave for the ledger to determine. Returns JSON with an `LoanEventDetails`
     /// for each.
     Quick Details(orders: wire::LoanBatch);
     /// The amounts held by open reservations. Returns JSON with an optional `ReservationDetails` for each.

@@ -8,11 +8,11 @@ use tokio::time::Instant;
 /// Minimum time for which the totals are cached for later audits. They use some memory per account.
 const CACHE_TTL_MIN: Duration = Duration::from_mins(1);
 
-pub(super) type SharedSealedAudit = Arc<Mutex<SealedAudit>>;
+pub(super) type SharedSealedHistoryAudit = Arc<Mutex<SealedAudit>>;
 
 /// The totals of sealed history.
 pub(super) struct SealedHistoryTotals {
-    pub(super) sealed: SharedSealedAudit,
+    pub(super) sealed: SharedSealedHistoryAudit,
     pub(super) computed_at: Instant,
     pub(super) compute_time: Duration,
     /// Whether an audit has used the totals. If so, the next audit rereads every file.

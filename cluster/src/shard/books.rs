@@ -273,7 +273,7 @@ impl ShardLedger {
             hasher.update(self.behaviour().to_le_bytes());
             // Time advances even when nothing changes, so a digest that includes it cannot be compared with
             // an earlier one.
-            if self.behaviour() < time::NOT_IN_DIGEST_SINCE {
+            if self.behaviour() < time::TIME_NOT_IN_DIGEST_BEHAVIOUR_MIN {
                 hasher.update(self.pace.proposed.to_le_bytes());
             }
             hasher.update(self.shard.book().recorded_callers().name.as_bytes());
@@ -302,14 +302,14 @@ impl ShardLedger {
             return self.apply_customer_command(body);
         }
         if number == steps::kind::SET_CALLER {
-            self.apply_caller(body)?;
+            self.apply_set_caller_command(body)?;
             return Ok(Bytes::new());
         }
         if !self.serves_all_customers(number, body)? || !self.admits_new_ids(number, body) {
             return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
         }
         if id_entries::is_record_command(number) {
-            return self.apply_record_command(number, body);
+            return self.apply_forwarding_record_command(number, body);
         }
         if number == lending_quotas::QUOTA_COMMAND_KIND {
             return self.apply_quota_command(body);
@@ -323,7 +323,7 @@ impl ShardLedger {
             Err(response) => return Ok(response),
         };
         let response = self.apply_admitted_command(proposed_time_ns, number, body);
-        self.lift_quotas(&limited_products);
+        self.clear_quota_restrictions(&limited_products);
         response
     }
 
@@ -334,16 +334,16 @@ impl ShardLedger {
         number: u16,
         body: &[u8],
     ) -> io::Result<Bytes> {
-        let counts = self.command_usage(number, body);
+        let counts = self.command_limit_usage(number, body);
         let response = match number {
-            steps::kind::RESERVE_ON_SOURCE => self.apply_outgoing(
+            steps::kind::RESERVE_ON_SOURCE => self.apply_outgoing_transfers(
                 proposed_time_ns,
                 steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
                 CrossShardFlags::Trusted,
             )?,
             steps::kind::APPLY_LEG_ON_TARGET => {
                 let (pair, legs) = steps::decode_step(body).map_err(invalid_entry_error)?;
-                self.apply_incoming(proposed_time_ns, pair, legs)?
+                self.apply_incoming_transfers(proposed_time_ns, pair, legs)?
             }
             steps::kind::ABANDON_LEG_ON_TARGET => {
                 let (_pair, legs) = steps::decode_step(body).map_err(invalid_entry_error)?;
@@ -368,7 +368,7 @@ impl ShardLedger {
             steps::kind::RECORD_LEG_END_ON_SOURCE => self.remove_completed_transfers(
                 steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
             ),
-            kind::CREATE_TRANSFERS if self.may_resolve_cross_shard(body)? => self.apply_outgoing(
+            kind::CREATE_TRANSFERS if self.may_resolve_cross_shard(body)? => self.apply_outgoing_transfers(
                 proposed_time_ns,
                 steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
                 CrossShardFlags::Untrusted,
@@ -376,7 +376,7 @@ impl ShardLedger {
             kind::CREATE_TRANSFERS_WITH_BALANCES | kind::END_CHAINS
                 if !self.cross_shard_transfers.is_empty() || self.resolves_payee_leg(number, body)? =>
             {
-                self.apply_hiding_cross_shard(proposed_time_ns, number, body)?
+                self.apply_with_local_reservations(proposed_time_ns, number, body)?
             }
             kind::BEHAVE => {
                 return Err(invalid_entry_error(
@@ -445,12 +445,12 @@ impl ShardLedger {
         });
         let steps: BTreeMap<TransferId, PaymentStep> = steps.collect();
         if !steps.is_empty() {
-            self.shard.set_payment_steps(steps);
+            self.shard.set_cross_shard_payment_steps(steps);
         }
     }
 
     /// Posts transfers. Those whose ids are in `due` pay an amount due on a receivable.
-    fn post_with_claim_payments(
+    fn post_with_receivable_payments(
         &mut self,
         proposed_time_ns: u64,
         events: &[Transfer],
@@ -459,16 +459,16 @@ impl ShardLedger {
         if due.is_empty() {
             return self.post_transfers(proposed_time_ns, events);
         }
-        self.shard.set_claim_payments(due);
+        self.shard.set_cross_shard_claim_payments(due);
         let outcomes = self.post_transfers(proposed_time_ns, events);
-        self.shard.set_claim_payments(BTreeSet::new());
+        self.shard.set_cross_shard_claim_payments(BTreeSet::new());
         outcomes
     }
 
     /// Posts or voids pending transfers under ids derived from a payment's id. Clients may choose any id, so
     /// a derived id may already be taken; the next id is then derived from it in the same way. This is the
     /// only option for a transfer already in flight, because the other shard has applied its leg.
-    fn resolve_pending(
+    fn post_or_void_with_derived_ids(
         &mut self,
         proposed_time_ns: u64,
         step: Step,

@@ -18,8 +18,8 @@ use std::sync::Arc;
 
 /// The checkpoint table whose single page starts with the shard's last proposed time, the latest log time and, on a
 /// standby, its position in the primary's log. Present from behaviour version 2.
-const TIME_TABLE: u16 = 258;
-pub(crate) const TIME_PAGE: PageId = PageId { table: TIME_TABLE, page: 0 };
+const CHECKPOINT_TIME_TABLE_ID: u16 = 258;
+pub(crate) const CHECKPOINT_TIME_PAGE: PageId = PageId { table: CHECKPOINT_TIME_TABLE_ID, page: 0 };
 
 /// The checkpoint table with the grants at the checkpoint's log position. Present from behaviour version 3.
 const GRANTS_TABLE: u16 = 259;
@@ -27,7 +27,7 @@ const GRANTS_TABLE: u16 = 259;
 /// The checkpoint table with the initiators of open cross-shard payments. Present from behaviour version 5.
 const INITIATORS_TABLE: u16 = 260;
 
-/// Encodes a [`TIME_PAGE`], leaving a standby's position in the primary's log unset.
+/// Encodes a [`CHECKPOINT_TIME_PAGE`], leaving a standby's position in the primary's log unset.
 pub(super) fn encode_time_page(books: &ShardLedger, latest_log_time: u64) -> Vec<u8> {
     let mut page = vec![0; PAGE_BYTES];
     page[..8].copy_from_slice(&books.clock_slew().proposed.to_le_bytes());
@@ -59,7 +59,7 @@ pub(super) fn encode_cluster_table_pages(
         pages.extend(paged(INITIATORS_TABLE, slot_ownership::split_into_pages(&initiators)));
     }
     if books.behaviour() > INITIAL_BEHAVIOUR {
-        pages.push((TIME_PAGE, time_page));
+        pages.push((CHECKPOINT_TIME_PAGE, time_page));
     }
     let quotas = slot_ownership::split_into_pages(&books.lending_quotas().to_json_bytes());
     pages.extend(paged(lending_quotas::QUOTAS_TABLE_ID, quotas));
@@ -87,7 +87,7 @@ pub(crate) fn restore_ledger(
         lending_quotas::QUOTAS_TABLE_ID => quotas.push_page(bytes),
         GRANTS_TABLE => grants.push_page(bytes),
         INITIATORS_TABLE => initiators.push_page(bytes),
-        TIME_TABLE => {
+        CHECKPOINT_TIME_TABLE_ID => {
             pace.proposed = bytes.first_chunk().map_or(0, |word| u64::from_le_bytes(*word));
             Ok(())
         }
@@ -119,7 +119,7 @@ pub(crate) fn restore_ledger(
         .with_grants(grants.unwrap_or_default()))
 }
 
-/// Returns the latest log time in a checkpoint's [`TIME_PAGE`].
+/// Returns the latest log time in a checkpoint's [`CHECKPOINT_TIME_PAGE`].
 pub(crate) fn decode_latest_log_time(page: &[u8]) -> u64 {
     page.get(8..).and_then(<[u8]>::first_chunk).map_or(0, |time| u64::from_le_bytes(*time))
 }

@@ -114,13 +114,13 @@ pub(crate) struct RecordsCommand {
 }
 
 /// A persistent map in chunks of 16. Some clone is always in use, so every write copies, but only one chunk.
-type SlotRecords = immutable_chunkmap::map::Map<CustomerRecordId, StoredRecord, 16>;
+type SlotCustomerRecords = immutable_chunkmap::map::Map<CustomerRecordId, StoredRecord, 16>;
 /// Pairs of a payment and its payer.
 type PaymentPayerPairs = BTreeSet<(u64, u64)>;
 
 #[derive(Clone, Default)]
-struct RecordsState {
-    slots: BTreeMap<Slot, Arc<SlotRecords>>,
+struct CustomerRecordsState {
+    slots: BTreeMap<Slot, Arc<SlotCustomerRecords>>,
     /// The payers of all payment texts, partitioned by a hash of the payment to keep each copy on write small.
     payers: BTreeMap<Slot, Arc<PaymentPayerPairs>>,
     recent_commands: VecDeque<u128>,
@@ -129,7 +129,7 @@ struct RecordsState {
 
 /// The records of a shard; see the module documentation. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct CustomerRecords(Arc<RecordsState>);
+pub(crate) struct CustomerRecords(Arc<CustomerRecordsState>);
 
 impl CustomerRecords {
     /// Returns whether no command has been applied yet.

@@ -6,7 +6,7 @@
 //! The meaning of the code depends on the list. A code's number is its position in [`SingleByteEncoding::ALL`], so
 //! new codes go at the end.
 
-use crate::shard::new_ids::{IdKind, OwnedId, OwningCustomer};
+use crate::shard::new_ids::{IdKind, IdWithOwner, OwningCustomer};
 use bytes::{Buf, BufMut, Bytes};
 
 /// The command kind that changes forwarding records. The body has [`ForwardingRecordChange`] entries, and the
@@ -104,7 +104,7 @@ impl SingleByteEncoding for BackfillStage {
 /// One entry of a list. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct IdEntry<C> {
-    pub(crate) object: OwnedId,
+    pub(crate) object: IdWithOwner,
     /// The generation of a forwarding record, or zero.
     pub(crate) generation: u64,
     pub(crate) code: C,
@@ -112,7 +112,7 @@ pub(crate) struct IdEntry<C> {
 
 impl<C: SingleByteEncoding> IdEntry<C> {
     /// Creates an entry without a generation.
-    pub(crate) fn new(object: OwnedId, code: C) -> Self {
+    pub(crate) fn new(object: IdWithOwner, code: C) -> Self {
         Self { object, generation: 0, code }
     }
 
@@ -135,7 +135,7 @@ impl<C: SingleByteEncoding> IdEntry<C> {
         let (id, owner, generation) =
             (bytes.get_u128_le(), OwningCustomer(bytes.get_u64_le()), bytes.get_u64_le());
         let (kind, code) = (IdKind::from_number(bytes.get_u8())?, C::from_number(bytes.get_u8())?);
-        Some(Self { object: OwnedId { kind, id, owner }, generation, code })
+        Some(Self { object: IdWithOwner { kind, id, owner }, generation, code })
     }
 }
 
@@ -170,7 +170,7 @@ pub(crate) fn is_valid_command(number: u16, body: &[u8]) -> bool {
 
 /// A shard's response to a query about ids.
 #[derive(Debug)]
-pub(crate) struct IdListing {
+pub(crate) struct IdQueryResponse {
     pub(crate) stage: BackfillStage,
     /// Whether a listing of all objects has another page.
     pub(crate) has_more: bool,
@@ -179,7 +179,7 @@ pub(crate) struct IdListing {
     pub(crate) entries: Vec<IdEntry<IdPresence>>,
 }
 
-impl IdListing {
+impl IdQueryResponse {
     pub(crate) fn encode(&self) -> Bytes {
         let mut bytes = vec![self.stage.number(), u8::from(self.has_more)];
         bytes.put_u32_le(self.slots);

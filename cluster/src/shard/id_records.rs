@@ -13,7 +13,7 @@ use crate::shard::error::CheckpointTableError;
 use crate::shard::id_entries::{
     self, BackfillStage, ForwardingRecordChange, ID_ENTRY_BYTES, IdEntry, SingleByteEncoding,
 };
-use crate::shard::new_ids::{IdKind, OwnedId, OwningCustomer, home_slot_of_id};
+use crate::shard::new_ids::{IdKind, IdWithOwner, OwningCustomer, home_slot_of_id};
 use crate::shard::page_changes::PageChanges;
 use bytes::BufMut;
 use fen_book::home::Slots;
@@ -71,16 +71,16 @@ impl ForwardingRecords {
 
     pub(crate) fn get(&self, kind: IdKind, id: u128) -> Option<IdEntry<()>> {
         let (owner, generation) = *self.records.get(&(kind, id))?;
-        Some(IdEntry { object: OwnedId { kind, id, owner }, generation, code: () })
+        Some(IdEntry { object: IdWithOwner { kind, id, owner }, generation, code: () })
     }
 
     /// Returns whether the id's record names a slot other than this owner's.
-    pub(crate) fn conflicts_with(&self, object: &OwnedId) -> bool {
+    pub(crate) fn conflicts_with(&self, object: &IdWithOwner) -> bool {
         self.get(object.kind, object.id).is_some_and(|record| !record.object.owner.shares_slot(object.owner))
     }
 
     pub(crate) fn apply(&mut self, change: &IdEntry<ForwardingRecordChange>) {
-        let OwnedId { kind, id, .. } = change.object;
+        let IdWithOwner { kind, id, .. } = change.object;
         let is_expected = self.get(kind, id).is_some_and(|record| record.generation == change.generation);
         match change.code {
             ForwardingRecordChange::Claim if !is_expected && self.conflicts_with(&change.object) => {}
@@ -96,7 +96,7 @@ impl ForwardingRecords {
         }
     }
 
-    fn insert(&mut self, OwnedId { kind, id, owner }: OwnedId, generation: u64) {
+    fn insert(&mut self, IdWithOwner { kind, id, owner }: IdWithOwner, generation: u64) {
         self.remove(kind, id);
         self.records.insert((kind, id), (owner, generation));
         self.pages.entry(page_of_generation(generation)).or_default().push((kind, id.to_le_bytes()));
@@ -124,7 +124,7 @@ impl ForwardingRecords {
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.records.len() * ID_ENTRY_BYTES);
         for (&(kind, id), &(owner, generation)) in &self.records {
-            IdEntry { object: OwnedId { kind, id, owner }, generation, code: () }.encode_into(&mut bytes);
+            IdEntry { object: IdWithOwner { kind, id, owner }, generation, code: () }.encode_into(&mut bytes);
         }
         bytes
     }
@@ -195,7 +195,7 @@ mod tests {
     #[test]
     fn checkpoint_writes_only_changed_pages() {
         let change = |id, generation, code| IdEntry {
-            object: OwnedId { kind: IdKind::Loan, id, owner: OwningCustomer(7) },
+            object: IdWithOwner { kind: IdKind::Loan, id, owner: OwningCustomer(7) },
             generation,
             code,
         };

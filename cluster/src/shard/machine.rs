@@ -30,7 +30,7 @@ use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::{FailedCommand, ShardFailures, quarantined_item};
 use crate::shard::snapshot::{
-    CheckpointRequest, CheckpointStage, ClearingAccountSlots, ShardSnapshot, install,
+    CheckpointRequest, CheckpointStage, ClearingAccountIndex, ShardSnapshot, install,
 };
 use aligned_buffer::AlignedBuffer;
 use bytes::{Bytes, BytesMut};
@@ -38,8 +38,8 @@ use checkpoint_writer::{CheckpointWriteProgress, CheckpointWriter};
 use fen_api::wire::PictureCut;
 use fen_ledger::shard::{CheckpointHeader, Repairer, Shard};
 use fen_raft::{
-    CheckpointProgress, EntryBatch, Executor, IsDeferrable, LogPosition, MachineResponse, ResponseRecipient,
-    SnapshotMark, StateMachine, StateSnapshot,
+    CheckpointProgress, DeferCommitNotificationFn, EntryBatch, Executor, LogPosition, MachineResponse,
+    ResponseRecipient, SnapshotMetadata, StateMachine, StateSnapshot,
 };
 use fen_store::checkpoint::Generation;
 use fen_store::disk_space::DiskSpace;
@@ -60,7 +60,7 @@ pub(crate) fn shard_dir(group: u32) -> PathBuf {
 }
 
 /// A one-off read of a shard, run on the state machine's thread.
-type MachineRead = Box<dyn FnOnce(&ShardMachine) + Send>;
+type StateMachineReadFn = Box<dyn FnOnce(&ShardMachine) + Send>;
 
 /// The replicated state machine of one shard.
 pub struct ShardMachine {
@@ -77,17 +77,17 @@ pub struct ShardMachine {
     disk_space: DiskSpace,
     /// The current durable checkpoint and its log position.
     current_checkpoint: Arc<Generation>,
-    meta: SnapshotMark,
+    meta: SnapshotMetadata,
     /// The cross-shard balances in the current checkpoint and in the one being written.
     cuts: [Arc<PictureCut>; 2],
-    clearing: ClearingAccountSlots,
+    clearing: ClearingAccountIndex,
     /// The checkpoint that a backup is waiting for.
     backup_request: Option<CheckpointRequest>,
     /// The last applied entry, and the reads scheduled to run after given entries.
     last_applied: u64,
-    scheduled_reads: Vec<(u64, MachineRead)>,
+    scheduled_reads: Vec<(u64, StateMachineReadFn)>,
     /// The reads scheduled to run after the last entry up to a log time.
-    cut_reads: Vec<(u64, MachineRead)>,
+    cut_reads: Vec<(u64, StateMachineReadFn)>,
     aligned: AlignedBuffer,
     /// The log bytes that compression has saved. They count towards the next checkpoint, because a restart replays
     /// the uncompressed commands.
@@ -120,12 +120,12 @@ impl ShardMachine {
     ) -> io::Result<Self> {
         let journal = Arc::new(shard_folder.open_journal()?);
         Self::open_with_journal(number, behaviour_max, executor, (shard_folder, journal), disk_space)
-            .inspect(Self::release_unserved_memory)
+            .inspect(Self::release_memory_after_split)
     }
 
     /// If the shard was split, returns free memory to the operating system. A split frees memory by compressing the
     /// records of the other shard's customers.
-    fn release_unserved_memory(&self) {
+    fn release_memory_after_split(&self) {
         if self.books.slot_ownership().is_some() {
             free_memory::release_free_memory(&self.executor);
         }
@@ -154,7 +154,7 @@ impl ShardMachine {
         let checkpoint_writer =
             CheckpointWriter::start(&executor, store, journal, sealed, disk_space.clone())?;
         let (tracker, proposer_hints, aligned) = Default::default();
-        let mut clearing = ClearingAccountSlots::default();
+        let mut clearing = ClearingAccountIndex::default();
         clearing.update(&books);
         let cut = Arc::new(clearing.build_snapshot_cut(&books));
         let machine = Self {
@@ -197,7 +197,7 @@ impl ShardMachine {
         let copied = self.books.slot_ownership().filter(|slot_ownership| slot_ownership.shard != self.number);
         // An early copy has no log position and will be replaced by another one.
         if let (Some(observer), Some(slot_ownership), Some(_)) = (&observer, copied, self.meta.position) {
-            observer.on_copy(self.number, slot_ownership.shard, self.books.shard().applied().get());
+            observer.on_shard_copy(self.number, slot_ownership.shard, self.books.shard().applied().get());
         }
         self.observer = observer;
         self
@@ -267,7 +267,7 @@ impl ShardMachine {
         if [split_command::kind::SPLIT_TAKE_OVER_KIND, split_command::kind::SPLIT_RESUME_KIND]
             .contains(&command.kind)
         {
-            self.release_unserved_memory();
+            self.release_memory_after_split();
         }
         for chunk in self.books.shard_mut().take_full_chunks() {
             self.sealer.seal(chunk)?;
@@ -288,7 +288,7 @@ impl ShardMachine {
         for (number, command) in (0..).zip(commands) {
             *command_index = number;
             #[cfg(feature = "mutations")]
-            if recipient != ResponseRecipient::Client && injected_bug_skips(command, self.shard()) {
+            if recipient != ResponseRecipient::Client && injected_bug_skips_command(command, self.shard()) {
                 continue;
             }
             let failures = self.failures.skip_list_entries_for(entry, number);
@@ -326,7 +326,7 @@ impl ShardMachine {
     }
 
     fn release_sealed_chunks(&mut self) -> io::Result<()> {
-        while let Some(number) = self.sealer.poll_sealed()? {
+        while let Some(number) = self.sealer.poll_sealed_chunk()? {
             self.books.shard_mut().chunk_is_sealed(number);
         }
         Ok(())
@@ -334,7 +334,7 @@ impl ShardMachine {
 
     /// Schedules a read of the ledger right after entry `index`, before the next one is applied, so that all
     /// replicas see the same state. Returns `false` if that point has passed.
-    pub(crate) fn schedule_read_after_entry(&mut self, index: u64, read: MachineRead) -> bool {
+    pub(crate) fn schedule_read_after_entry(&mut self, index: u64, read: StateMachineReadFn) -> bool {
         let is_upcoming = index >= self.last_applied;
         if is_upcoming {
             self.scheduled_reads.push((index, read));
@@ -344,7 +344,7 @@ impl ShardMachine {
 
     /// Schedules a read of the ledger right before the first entry with a log time after `log_time`. The read
     /// is dropped if that entry has been applied.
-    pub(crate) fn read_at_log_time(&mut self, log_time: u64, read: MachineRead) {
+    pub(crate) fn read_at_log_time(&mut self, log_time: u64, read: StateMachineReadFn) {
         if self.latest_log_time <= log_time {
             self.cut_reads.push((log_time, read));
         }
@@ -405,7 +405,7 @@ impl Drop for ShardMachine {
 /// Returns whether an injected bug skips this command, which must be a single payment with insufficient
 /// funds.
 #[cfg(feature = "mutations")]
-fn injected_bug_skips(command: &PackedCommand, shard: &Shard) -> bool {
+fn injected_bug_skips_command(command: &PackedCommand, shard: &Shard) -> bool {
     use crate::shard::kind;
     use fen_book::{AccountFlags, Transfer, TransferFlags};
     use fen_raft::mutations::{InjectableBug, is_injected};
@@ -422,7 +422,7 @@ fn injected_bug_skips(command: &PackedCommand, shard: &Shard) -> bool {
 }
 
 impl StateMachine for ShardMachine {
-    fn meta(&self) -> SnapshotMark {
+    fn meta(&self) -> SnapshotMetadata {
         self.meta.clone()
     }
 
@@ -483,7 +483,7 @@ impl StateMachine for ShardMachine {
             + std::mem::take(&mut self.bytes_saved_by_compression)
     }
 
-    fn deferrable_entries(&self) -> IsDeferrable {
+    fn commit_deferral_predicate(&self) -> DeferCommitNotificationFn {
         |entry| {
             let commands = entry_batch::parse_stored_commands(entry.body.clone()).unwrap_or_default();
             steps::are_all_pre_decision_steps(
@@ -496,11 +496,11 @@ impl StateMachine for ShardMachine {
         !self.is_poisoned
     }
 
-    fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<CheckpointProgress> {
+    fn checkpoint(&mut self, meta: SnapshotMetadata) -> io::Result<CheckpointProgress> {
         let (frozen, pages) = self.books.shard_mut().freeze(SegmentNumber::FIRST);
         let mut time_page = encode_time_page(&self.books, self.latest_log_time);
-        followed::set_last_followed_index(&mut time_page, self.followed);
-        followed::write_copied_at_index(&mut time_page, self.copied_at);
+        followed::set_replicated_primary_index(&mut time_page, self.followed);
+        followed::write_split_copy_index(&mut time_page, self.copied_at);
         let extra_pages = encode_cluster_table_pages(&self.books, time_page)?;
         self.cuts[1] = Arc::new(self.cross_shard_cut());
         let mut header = frozen.as_bytes().to_vec();
@@ -569,7 +569,7 @@ impl StateMachine for ShardMachine {
             opened.with_apply_observer(observer).with_repairer(repairer).with_log_time(self.log_time.clone());
         *self = opened.with_failures(failures);
         (self.proposer_hints, self.tracker) = shared;
-        self.release_unserved_memory();
+        self.release_memory_after_split();
         self.publish_proposer_hints();
         if self.meta != state_snapshot.meta {
             return Err(io::Error::other(

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use fen_ledger::shard::CheckpointHeader;
-use fen_raft::{LogPosition, SnapshotMark};
+use fen_raft::{LogPosition, SnapshotMetadata};
 use std::io;
 
 /// Writes the log position after the book's header in a checkpoint: a one-byte presence flag, the term, the
 /// index and the membership.
-pub(super) fn append_snapshot_mark(bytes: &mut Vec<u8>, meta: &SnapshotMark) {
+pub(super) fn append_snapshot_mark(bytes: &mut Vec<u8>, meta: &SnapshotMetadata) {
     bytes.push(u8::from(meta.position.is_some()));
     let position = meta.position.unwrap_or_default();
     #[cfg(feature = "mutations")]
@@ -22,9 +22,9 @@ pub(super) fn append_snapshot_mark(bytes: &mut Vec<u8>, meta: &SnapshotMark) {
 }
 
 /// Reads the log position from a checkpoint header.
-pub(crate) fn read_snapshot_mark(header: &[u8]) -> io::Result<SnapshotMark> {
+pub(crate) fn read_snapshot_mark(header: &[u8]) -> io::Result<SnapshotMetadata> {
     if header.is_empty() {
-        return Ok(SnapshotMark::default());
+        return Ok(SnapshotMetadata::default());
     }
     let truncated = || io::Error::other("the checkpoint header has no log position");
     let rest = header.get(size_of::<CheckpointHeader>()..).ok_or_else(truncated)?;
@@ -32,14 +32,14 @@ pub(crate) fn read_snapshot_mark(header: &[u8]) -> io::Result<SnapshotMark> {
     let (term, rest) = rest.split_first_chunk::<8>().ok_or_else(truncated)?;
     let (index, membership) = rest.split_first_chunk::<8>().ok_or_else(truncated)?;
     let position = LogPosition { term: u64::from_le_bytes(*term), index: u64::from_le_bytes(*index) };
-    Ok(SnapshotMark {
+    Ok(SnapshotMetadata {
         position: (*present == 1).then_some(position),
         membership: Bytes::copy_from_slice(membership),
     })
 }
 
 /// Replaces the log position in a checkpoint header.
-pub(crate) fn replace_snapshot_mark(header: &mut Vec<u8>, meta: &SnapshotMark) -> io::Result<()> {
+pub(crate) fn replace_snapshot_mark(header: &mut Vec<u8>, meta: &SnapshotMetadata) -> io::Result<()> {
     if header.len() < size_of::<CheckpointHeader>() {
         return Err(io::Error::other("the checkpoint header is truncated"));
     }

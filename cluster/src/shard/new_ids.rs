@@ -67,7 +67,7 @@ pub(crate) fn home_slot_of_id(id: u128) -> Slot {
 
 /// An id with its kind and the owner of its object.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct OwnedId {
+pub(crate) struct IdWithOwner {
     pub(crate) kind: IdKind,
     pub(crate) id: u128,
     pub(crate) owner: OwningCustomer,
@@ -102,14 +102,14 @@ impl IdKind {
 /// A shard's most restrictive state among a set of ids. It is sent between nodes as this one byte.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
-pub(crate) enum IdState {
+pub(crate) enum IdAvailability {
     Free = 0,
     /// The shard's leader is about to use the id, but may still release it.
     Announced = 1,
     Taken = 2,
 }
 
-impl IdState {
+impl IdAvailability {
     pub(crate) fn decode(response: &[u8]) -> Option<Self> {
         [Self::Free, Self::Announced, Self::Taken].into_iter().find(|state| response == [*state as u8])
     }
@@ -133,42 +133,42 @@ pub(crate) fn recorded_decision_id(order: &AgreementOrder) -> Option<u128> {
 }
 
 /// Returns the loan that an event may create.
-pub(crate) fn created_by_loan_event(order: &LoanOrder) -> Option<OwnedId> {
+pub(crate) fn id_created_by_loan_event(order: &LoanOrder) -> Option<IdWithOwner> {
     let id = opened_loan_id(order)?;
-    Some(OwnedId { kind: IdKind::Loan, id, owner: OwningCustomer::from_account(order.act.account()?) })
+    Some(IdWithOwner { kind: IdKind::Loan, id, owner: OwningCustomer::from_account(order.act.account()?) })
 }
 
 /// Returns the receivable, takings loan or decision that an operation may create.
-pub(crate) fn id_created_by_agreement(order: &AgreementOrder) -> Option<OwnedId> {
+pub(crate) fn id_created_by_agreement(order: &AgreementOrder) -> Option<IdWithOwner> {
     let receivable = confirmed_receivable_id(order).map(|id| (IdKind::Receivable, id));
     let loan =
         order.act.as_microfinance().and_then(MicrofinanceAction::new_loan_id).map(|id| (IdKind::Loan, id));
     let (kind, id) = receivable.or(loan).or(recorded_decision_id(order).map(|id| (IdKind::Decision, id)))?;
-    Some(OwnedId { kind, id, owner: OwningCustomer::from_account(order.account_id) })
+    Some(IdWithOwner { kind, id, owner: OwningCustomer::from_account(order.account_id) })
 }
 
 /// Returns the decision and the loan that a decided loan may create.
-pub(crate) fn created_by_decided_loan(loan: &DecidedLoan) -> Vec<OwnedId> {
-    let decision = OwnedId {
+pub(crate) fn ids_created_by_decided_loan(loan: &DecidedLoan) -> Vec<IdWithOwner> {
+    let decision = IdWithOwner {
         kind: IdKind::Decision,
         id: loan.decision.id,
         owner: OwningCustomer::from_account(loan.account_id()),
     };
-    created_by_loan_event(&loan.order).into_iter().chain([decision]).collect()
+    id_created_by_loan_event(&loan.order).into_iter().chain([decision]).collect()
 }
 
 /// Returns the objects that a command may create.
-pub(crate) fn ids_created_by_command(command_kind: u16, body: &[u8]) -> Vec<OwnedId> {
+pub(crate) fn ids_created_by_command(command_kind: u16, body: &[u8]) -> Vec<IdWithOwner> {
     match command_kind {
         kind::LOANS => match LoanCommand::decode(body) {
-            Ok(LoanCommand::Orders(orders)) => orders.iter().filter_map(created_by_loan_event).collect(),
+            Ok(LoanCommand::Orders(orders)) => orders.iter().filter_map(id_created_by_loan_event).collect(),
             Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) | Err(_) => Vec::new(),
         },
         kind::AGREEMENTS => match AgreementCommand::decode(body) {
             Ok(AgreementCommand::Orders(orders)) => {
                 orders.iter().filter_map(id_created_by_agreement).collect()
             }
-            Ok(AgreementCommand::Lend(loans)) => loans.iter().flat_map(created_by_decided_loan).collect(),
+            Ok(AgreementCommand::Lend(loans)) => loans.iter().flat_map(ids_created_by_decided_loan).collect(),
             Ok(AgreementCommand::PutProduct(_)) | Err(_) => Vec::new(),
         },
         _other => Vec::new(),
@@ -178,15 +178,15 @@ pub(crate) fn ids_created_by_command(command_kind: u16, body: &[u8]) -> Vec<Owne
 /// The reference-counted ids announced on one shard. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct AnnouncedIds {
-    ids: Arc<Mutex<BTreeMap<OwnedId, usize>>>,
-    /// The number of [`UnrecordedCommandGuard`]s.
+    ids: Arc<Mutex<BTreeMap<IdWithOwner, usize>>>,
+    /// The number of [`PreUpgradeCommandGuard`]s.
     unrecorded: Arc<AtomicUsize>,
 }
 
 /// A guard for a command that may create objects without forwarding records, because it predates the upgrade.
-pub(crate) struct UnrecordedCommandGuard(Arc<AtomicUsize>);
+pub(crate) struct PreUpgradeCommandGuard(Arc<AtomicUsize>);
 
-impl Drop for UnrecordedCommandGuard {
+impl Drop for PreUpgradeCommandGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::SeqCst);
     }
@@ -195,19 +195,19 @@ impl Drop for UnrecordedCommandGuard {
 /// A guard that keeps ids announced until it is dropped.
 pub(crate) struct IdAnnouncementGuard {
     announced: AnnouncedIds,
-    ids: Vec<OwnedId>,
-    _unrecorded: Option<UnrecordedCommandGuard>,
+    ids: Vec<IdWithOwner>,
+    _unrecorded: Option<PreUpgradeCommandGuard>,
 }
 
 impl AnnouncedIds {
-    fn lock_ids(&self) -> MutexGuard<'_, BTreeMap<OwnedId, usize>> {
+    fn lock_ids(&self) -> MutexGuard<'_, BTreeMap<IdWithOwner, usize>> {
         self.ids.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn announce(
         &self,
-        ids: &[OwnedId],
-        unrecorded: Option<UnrecordedCommandGuard>,
+        ids: &[IdWithOwner],
+        unrecorded: Option<PreUpgradeCommandGuard>,
     ) -> IdAnnouncementGuard {
         let mut announced = self.lock_ids();
         for id in ids {
@@ -223,25 +223,29 @@ impl AnnouncedIds {
     }
 
     /// Returns whether an id is announced for its owner's slot.
-    pub(crate) fn contains(&self, object: &OwnedId) -> bool {
+    pub(crate) fn contains(&self, object: &IdWithOwner) -> bool {
         let announced = self.lock_ids();
         announced
             .range(all_owners_range(object.kind, object.id))
             .any(|(other, _)| other.owner.shares_slot(object.owner))
     }
 
-    pub(crate) fn track_unrecorded_command(&self) -> UnrecordedCommandGuard {
+    pub(crate) fn track_pre_upgrade_command(&self) -> PreUpgradeCommandGuard {
         self.unrecorded.fetch_add(1, Ordering::SeqCst);
-        UnrecordedCommandGuard(self.unrecorded.clone())
+        PreUpgradeCommandGuard(self.unrecorded.clone())
     }
 
-    pub(crate) fn has_unrecorded_commands(&self) -> bool {
+    pub(crate) fn has_pre_upgrade_commands(&self) -> bool {
         self.unrecorded.load(Ordering::SeqCst) > 0
     }
 }
 
-fn all_owners_range(kind: IdKind, id: u128) -> RangeInclusive<OwnedId> {
-    OwnedId { kind, id, owner: OwningCustomer(0) }..=OwnedId { kind, id, owner: OwningCustomer(u64::MAX) }
+fn all_owners_range(kind: IdKind, id: u128) -> RangeInclusive<IdWithOwner> {
+    IdWithOwner { kind, id, owner: OwningCustomer(0) }..=IdWithOwner {
+        kind,
+        id,
+        owner: OwningCustomer(u64::MAX),
+    }
 }
 
 impl Drop for IdAnnouncementGuard {

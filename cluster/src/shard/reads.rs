@@ -24,7 +24,7 @@ use crate::shard::books::ShardLedger;
 use crate::shard::books::cut::{CutContent, sum_by_ledger};
 use crate::shard::cross_shard_transfer::steps::LegDecision;
 use crate::shard::cross_shard_transfer::submit;
-use crate::shard::new_ids::{IdKind, IdState};
+use crate::shard::new_ids::{IdAvailability, IdKind};
 use crate::shard::proposer::Proposer;
 use crate::shard::{ShardMachine, membership};
 use bytes::Bytes;
@@ -74,7 +74,7 @@ impl Proposer {
         match request {
             PeerRequest::Submit(command) => self.submit(command).await,
             PeerRequest::CrossShard(batch) => submit::submit_cross_shard(self, self.outcomes(), batch).await,
-            PeerRequest::Follow(entries) => self.propose_followed_entries(entries).await,
+            PeerRequest::Follow(entries) => self.propose_primary_site_entries(entries).await,
             PeerRequest::ReadIndex => {
                 let index = self.group().read_index().await?;
                 Ok(Bytes::copy_from_slice(&index.to_le_bytes()))
@@ -129,11 +129,11 @@ impl ShardReader<'_> {
             ShardQuery::ReceivablePayments => self.read_receivable_payments().boxed(),
             ShardQuery::SecurityReplies(command) => self.read_loan_security_replies(command).boxed(),
             ShardQuery::LoansHere(ids) => self.read_local_loan_and_event_ids(ids).boxed(),
-            ShardQuery::LoanIdState(ids) => self.read_id_state(IdKind::Loan, ids).boxed(),
-            ShardQuery::ReceivableIdState(ids) => self.read_id_state(IdKind::Receivable, ids).boxed(),
-            ShardQuery::DecisionIdState(ids) => self.read_id_state(IdKind::Decision, ids).boxed(),
+            ShardQuery::LoanIdState(ids) => self.read_id_availability(IdKind::Loan, ids).boxed(),
+            ShardQuery::ReceivableIdState(ids) => self.read_id_availability(IdKind::Receivable, ids).boxed(),
+            ShardQuery::DecisionIdState(ids) => self.read_id_availability(IdKind::Decision, ids).boxed(),
             ShardQuery::LocateIds(query) => self.locate_ids(query).boxed(),
-            ShardQuery::UnrecordedIds(page) => self.read_unrecorded_ids_page(page).boxed(),
+            ShardQuery::UnrecordedIds(page) => self.read_id_backfill_page(page).boxed(),
             ShardQuery::LoansOf(ids) => self.read_loans_of_accounts(ids).boxed(),
             ShardQuery::Verdicts(ids) => self.read_leg_decisions(ids).boxed(),
             ShardQuery::Moved(query) => self.read_loan_event_amounts(query).boxed(),
@@ -145,19 +145,25 @@ impl ShardReader<'_> {
                 self.read_encoded(move |shard| audit::audit_loans(shard.books(), request.first)).boxed()
             }
             ShardQuery::BusinessDate => self.read_business_date().boxed(),
-            ShardQuery::CopiedAt => self.read_copy_position().boxed(),
+            ShardQuery::CopiedAt => self.read_split_copy_index().boxed(),
             ShardQuery::Statement(request) => self.read_statement_page(request).boxed(),
             ShardQuery::LoanStatement(request) => self.read_loan_statement(request).boxed(),
             ShardQuery::AskedBy(ids) => self.read_transfer_submitters(ids).boxed(),
             ShardQuery::OpenedBy(ids) => self.read_account_openers(ids).boxed(),
             ShardQuery::AllowedToday(person) => self.read_principal_daily_totals(person).boxed(),
-            ShardQuery::Details(orders) => self.loan_order_details(orders).boxed(),
+            ShardQuery::Details(orders) => self.loan_event_details(orders).boxed(),
             ShardQuery::Reservations(ids) => self.read_reservations(ids).boxed(),
             ShardQuery::Authorisation(preview) => self.preview_authorisation(preview).boxed(),
             ShardQuery::GeneralLedger(request) => self.read_general_ledger(request).boxed(),
-            ShardQuery::AccountsAtCut(request) => self.read_at_cut(request, CutContent::Accounts).boxed(),
-            ShardQuery::GeneralLedgerAtCut(request) => self.read_at_cut(request, CutContent::Lines).boxed(),
-            ShardQuery::TotalsAtCut(request) => self.read_at_cut(request, CutContent::Totals).boxed(),
+            ShardQuery::AccountsAtCut(request) => {
+                self.read_at_consistent_cut(request, CutContent::Accounts).boxed()
+            }
+            ShardQuery::GeneralLedgerAtCut(request) => {
+                self.read_at_consistent_cut(request, CutContent::Lines).boxed()
+            }
+            ShardQuery::TotalsAtCut(request) => {
+                self.read_at_consistent_cut(request, CutContent::Totals).boxed()
+            }
             ShardQuery::PayeeSides(request) => self.read_payee_sides_at_cut(request).boxed(),
             ShardQuery::Portfolio => self.read_loan_portfolio().boxed(),
             ShardQuery::DayEndStatus => self.day_end_status().boxed(),
@@ -166,7 +172,7 @@ impl ShardReader<'_> {
             ShardQuery::SearchTransfers(search) => self.search_transfers(search).boxed(),
             ShardQuery::SearchAccounts(search) => self.search_accounts(search).boxed(),
             ShardQuery::Turnover(request) => self.read_turnover(request).boxed(),
-            ShardQuery::Export(request) => self.read_export_part(request).boxed(),
+            ShardQuery::Export(request) => self.read_shard_export_page(request).boxed(),
             ShardQuery::Head(request) => self.read_history_head(request).boxed(),
             ShardQuery::Inclusion(request) => self.inclusion_proof(request).boxed(),
             ShardQuery::Consistency(request) => self.consistency_proof(request).boxed(),
@@ -190,7 +196,7 @@ impl ShardReader<'_> {
 
     async fn read_receivable_payments(&self) -> Result<Bytes, ServeError> {
         let payments = |book: &Book| {
-            let mut payments = book.remainder_payments(RECEIVABLE_PAYMENTS_MAX);
+            let mut payments = book.spending_rule_remainder_payments(RECEIVABLE_PAYMENTS_MAX);
             payments.extend(book.receivable_payments(RECEIVABLE_PAYMENTS_MAX));
             payments
         };
@@ -209,11 +215,11 @@ impl ShardReader<'_> {
         encode_json(&sums.await?)
     }
 
-    async fn loan_order_details(&self, orders: wire::LoanBatch) -> Result<Bytes, ServeError> {
+    async fn loan_event_details(&self, orders: wire::LoanBatch) -> Result<Bytes, ServeError> {
         let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(&orders.command) else {
             return Err(ServeError::Rejected("the command does not contain loan events".to_owned()));
         };
-        encode_json(&self.read_state(move |shard| shard.books().loan_order_details(&orders)).await?)
+        encode_json(&self.read_state(move |shard| shard.books().loan_event_details(&orders)).await?)
     }
 
     async fn read_reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
@@ -226,7 +232,7 @@ impl ShardReader<'_> {
         response.map_err(|error| ServeError::Rejected(error.to_string()))
     }
 
-    async fn read_copy_position(&self) -> Result<Bytes, ServeError> {
+    async fn read_split_copy_index(&self) -> Result<Bytes, ServeError> {
         let at = self.proposer.group().read(|machine| machine.copied_at()).await?;
         Ok(Bytes::copy_from_slice(&at.to_le_bytes()))
     }
@@ -297,7 +303,7 @@ impl ShardReader<'_> {
 
     /// Checks that this shard still serves an account. Called after a read, because the customer may have
     /// moved during it.
-    async fn check_still_served(&self, account: AccountId) -> Result<(), ServeError> {
+    async fn check_account_still_served(&self, account: AccountId) -> Result<(), ServeError> {
         let is_served = self
             .proposer
             .group()
@@ -390,11 +396,11 @@ impl ShardReader<'_> {
         };
         let (part, journal) = self.read_state(tail).await?;
         let Some(part) = part else {
-            return self.check_still_served(filter.account_id).await.map(|()| Bytes::new());
+            return self.check_account_still_served(filter.account_id).await.map(|()| Bytes::new());
         };
         let transfers =
             self.proposer.read_journal(move || history::account_transfers(&journal, part, &filter)).await?;
-        self.check_still_served(filter.account_id).await?;
+        self.check_account_still_served(filter.account_id).await?;
         Ok(encode_protobuf(&transfers_to_wire(&transfers_for_account_holder(filter.account_id, transfers))))
     }
 
@@ -405,11 +411,11 @@ impl ShardReader<'_> {
         };
         let (part, journal) = self.read_state(tail).await?;
         let Some(part) = part else {
-            return self.check_still_served(filter.account_id).await.map(|()| Bytes::new());
+            return self.check_account_still_served(filter.account_id).await.map(|()| Bytes::new());
         };
         let lines =
             self.proposer.read_journal(move || history::account_balances(&journal, part, &filter)).await?;
-        self.check_still_served(filter.account_id).await?;
+        self.check_account_still_served(filter.account_id).await?;
         let lines = lines.iter().map(records::balance_message).collect();
         Ok(encode_protobuf(&wire::BalanceLines { lines }))
     }
@@ -473,7 +479,7 @@ impl ShardReader<'_> {
         }))
     }
 
-    async fn read_id_state(&self, id_kind: IdKind, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn read_id_availability(&self, id_kind: IdKind, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids = decode_ids(&ids)?;
         // Check announcements first: an id that is no longer announced is either in the ledger or never will
         // be.
@@ -482,9 +488,9 @@ impl ShardReader<'_> {
             ids.iter().any(|id| id_kind.is_known_to_book(machine.shard().book(), *id))
         });
         let state = match (is_taken.await?, is_announced) {
-            (true, _) => IdState::Taken,
-            (false, true) => IdState::Announced,
-            (false, false) => IdState::Free,
+            (true, _) => IdAvailability::Taken,
+            (false, true) => IdAvailability::Announced,
+            (false, false) => IdAvailability::Free,
         };
         Ok(Bytes::copy_from_slice(&[state as u8]))
     }

@@ -57,7 +57,7 @@ impl ShardHistoryStart {
 
 /// The id of one of the bank's own accounts, and the share of its balances that other shards report: pending and
 /// posted debits, then pending and posted credits.
-pub(crate) type ExcludedBalances = (u128, [u128; 4]);
+pub(crate) type BalancesOfOtherShards = (u128, [u128; 4]);
 
 /// The scope of the shard's reports from the timestamp `since` onwards: the slots served and the balances excluded.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -66,7 +66,7 @@ pub(crate) struct ReportingEpoch {
     #[serde(with = "hex_slots")]
     pub(crate) served: Slots,
     /// The balances that other shards report, sorted by account.
-    pub(crate) apart: Vec<ExcludedBalances>,
+    pub(crate) apart: Vec<BalancesOfOtherShards>,
 }
 
 /// The slots that a shard owns. See the module documentation.
@@ -142,7 +142,7 @@ impl SlotOwnership {
 
     /// Returns the slots whose reservations this shard may post, void or expire: those that it serves, except the
     /// departing ones.
-    pub(crate) fn slots_deciding_reservations(&self) -> Slots {
+    pub(crate) fn slots_owning_reservations(&self) -> Slots {
         self.leaving.as_ref().map_or(self.served, |leaving| self.served.without(&leaving.slots))
     }
 

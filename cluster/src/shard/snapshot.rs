@@ -32,9 +32,10 @@ pub(crate) mod install;
 mod leader;
 
 pub(crate) use contents::{
-    CONTENTS_PREFIX_BYTES, PagePart, SegmentPart, SnapshotContents, pack_page_id, parse_contents_length,
+    CONTENTS_PREFIX_BYTES, SnapshotContents, SnapshotPageEntry, SnapshotSegmentEntry, pack_page_id,
+    parse_contents_length,
 };
-pub(crate) use cut::ClearingAccountSlots;
+pub(crate) use cut::ClearingAccountIndex;
 pub(crate) use leader::SnapshotLeader;
 
 use bytes::Bytes;
@@ -131,11 +132,14 @@ impl ShardSnapshot {
         for (number, hash) in self.journal.segment_hashes() {
             if number < self.segment_count {
                 let size = self.segment(number)?.size();
-                segments.push(SegmentPart { number, hash, size });
+                segments.push(SnapshotSegmentEntry { number, hash, size });
             }
         }
-        let pages =
-            self.generation.pages().map(|(id, location)| PagePart { id, hash: location.hash }).collect();
+        let pages = self
+            .generation
+            .pages()
+            .map(|(id, location)| SnapshotPageEntry { id, hash: location.hash })
+            .collect();
         let header = Bytes::copy_from_slice(self.generation.header());
         let contents = SnapshotContents { header, segments, pages };
         Ok(listing.insert(Arc::new(CachedSnapshotContents { bytes: contents.encode(), contents })).clone())

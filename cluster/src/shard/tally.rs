@@ -81,17 +81,17 @@ pub(crate) struct ClearingAccountTotals {
 }
 
 /// The totals of each account since the start of its history.
-type ClearingSums = BTreeMap<(AccountId, Timestamp), ClearingAccountTotals>;
+type ClearingTotalsByAccount = BTreeMap<(AccountId, Timestamp), ClearingAccountTotals>;
 
 /// Caches how far each clearing account has been totalled, keyed by the timestamp at which its history
 /// starts. Records are immutable, so the next caller processes only new ones. Detecting corruption in older
 /// records is left to the audit.
 #[derive(Clone, Default)]
-pub(crate) struct ClearingTally(Arc<Mutex<ClearingSums>>);
+pub(crate) struct ClearingTally(Arc<Mutex<ClearingTotalsByAccount>>);
 
 impl ClearingTally {
     /// Locks the totals. A concurrent caller waits and then finds the work already done.
-    pub(crate) fn lock_sums(&self) -> MutexGuard<'_, ClearingSums> {
+    pub(crate) fn lock_sums(&self) -> MutexGuard<'_, ClearingTotalsByAccount> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

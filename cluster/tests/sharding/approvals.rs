@@ -1,6 +1,6 @@
 //! Approvals, daily limits and revoked roles on two shards.
 
-use super::cluster_pair::{customer_on, linked, post_of, reserve};
+use super::cluster_pair::{customer_on_shard, linked, post_of_reservation, reserve};
 use crate::access::{access_request, client, grant};
 use crate::test_cluster::{BANK, TestCluster, execute_status, pay, post};
 use fen_access::Role;
@@ -14,14 +14,14 @@ use std::time::Duration;
 
 /// Returns two customers of each of two shards.
 fn customers() -> [AccountId; 4] {
-    [(1, 0), (1, 1), (2, 0), (2, 1)].map(|(shard, index)| customer_on(shard, 2, index))
+    [(1, 0), (1, 1), (2, 0), (2, 1)].map(|(shard, index)| customer_on_shard(shard, 2, index))
 }
 
 fn assert_awaits_approval<T: std::fmt::Debug>(result: &Result<T, ClientError>) {
     assert!(result.as_ref().is_err_and(|error| error.to_string().contains("fen approve")), "{result:?}");
 }
 
-async fn approve_last(approver: &Client) {
+async fn approve_latest_proposal(approver: &Client) {
     let Ok(AccessReply::Proposals(mut views)) =
         access_request(approver, AccessControlRequest::Proposals).await
     else {
@@ -36,12 +36,12 @@ async fn approve_last(approver: &Client) {
     .unwrap();
 }
 
-async fn paid_by(client: &Client, account: AccountId) -> u128 {
+async fn posted_debits(client: &Client, account: AccountId) -> u128 {
     client.lookup_accounts(&[account]).await.unwrap()[0].unwrap().debits_posted.get()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rights_are_those_of_one_shard() {
+async fn access_control_behaves_as_on_a_single_shard() {
     let ca = CertificateAuthority::create().unwrap();
     let cluster = TestCluster::bootstrap(2, Some(&ca)).await;
     cluster.open_accounts(&[&[BANK][..], &customers()].concat()).await;
@@ -71,23 +71,23 @@ async fn rights_are_those_of_one_shard() {
     while cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    waiting_request_executes_nothing(&user("clerk"), &chief).await;
+    request_awaiting_approval_executes_nothing(&user("clerk"), &chief).await;
     retries_keep_the_daily_limit(&user("daily")).await;
     relaxing_a_rule_needs_approval(&user("lender"), &chief).await;
     reversing_held_funds_needs_approval(&user("clerk"), &chief).await;
-    feed_ends_with_its_role(&user("reader"), &sun, &user("wu")).await;
+    feed_ends_when_the_role_is_revoked(&user("reader"), &sun, &user("wu")).await;
 }
 
-async fn waiting_request_executes_nothing(clerk: &Client, chief: &Client) {
+async fn request_awaiting_approval_executes_nothing(clerk: &Client, chief: &Client) {
     let [anna, bea, carl, dora] = customers();
     assert_eq!(post(chief, reserve(10, carl, dora, 5_000)).await, Status::Created);
-    let named = Transfer { debit_account_id: carl, ..post_of(12, 10) };
-    for large in [named, post_of(12, 10)] {
+    let named = Transfer { debit_account_id: carl, ..post_of_reservation(12, 10) };
+    for large in [named, post_of_reservation(12, 10)] {
         assert_awaits_approval(&clerk.create_transfers(&[pay(11, anna, bea, 1), large]).await);
     }
-    assert_eq!([paid_by(chief, anna).await, paid_by(chief, carl).await], [0, 0]);
-    approve_last(chief).await;
-    assert_eq!([paid_by(chief, anna).await, paid_by(chief, carl).await], [1, 5_000]);
+    assert_eq!([posted_debits(chief, anna).await, posted_debits(chief, carl).await], [0, 0]);
+    approve_latest_proposal(chief).await;
+    assert_eq!([posted_debits(chief, anna).await, posted_debits(chief, carl).await], [1, 5_000]);
 }
 
 async fn retries_keep_the_daily_limit(teller: &Client) {
@@ -124,7 +124,7 @@ async fn relaxing_a_rule_needs_approval(lender: &Client, chief: &Client) {
     }
     assert_eq!(execute_status(lender, &rule(&stricter)).await, "created");
     assert_eq!(post(chief, pay(31, dora, anna, 41)).await, Status::ExceedsTotalMax);
-    approve_last(chief).await;
+    approve_latest_proposal(chief).await;
     assert_eq!(post(chief, pay(32, dora, anna, 41)).await, Status::Created);
 }
 
@@ -136,19 +136,22 @@ async fn reversing_held_funds_needs_approval(clerk: &Client, chief: &Client) {
     assert_eq!(execute_status(chief, &hold).await, "created");
     let id = fen_book::reversal::reversal_id(payment.id);
     let reversal = Transfer { id, user_data_128: payment.id.get(), ..pay(0, carl, anna, 500) };
-    let before = [paid_by(chief, bea).await, paid_by(chief, carl).await];
+    let before = [posted_debits(chief, bea).await, posted_debits(chief, carl).await];
     assert_awaits_approval(&clerk.create_transfers(&[pay(41, bea, anna, 1), reversal]).await);
-    assert_eq!([paid_by(chief, bea).await, paid_by(chief, carl).await], before);
-    approve_last(chief).await;
-    assert_eq!([paid_by(chief, bea).await, paid_by(chief, carl).await], [before[0] + 1, before[1] + 500]);
+    assert_eq!([posted_debits(chief, bea).await, posted_debits(chief, carl).await], before);
+    approve_latest_proposal(chief).await;
+    assert_eq!(
+        [posted_debits(chief, bea).await, posted_debits(chief, carl).await],
+        [before[0] + 1, before[1] + 500]
+    );
 }
 
-async fn feed_ends_with_its_role(reader: &Client, maker: &Client, checker: &Client) {
+async fn feed_ends_when_the_role_is_revoked(reader: &Client, maker: &Client, checker: &Client) {
     let mut feed = reader.feed(wire::FeedRequest { follow: true, ..wire::FeedRequest::default() });
     feed.page().await.unwrap();
     let revocation = AccessCommand::Revoke { principal: "reader".parse().unwrap(), role: None };
     access_request(maker, AccessControlRequest::Order(revocation)).await.unwrap_err();
-    approve_last(checker).await;
+    approve_latest_proposal(checker).await;
     let end = async {
         loop {
             if let Err(error) = feed.page().await {

@@ -36,7 +36,7 @@ impl ProposalClock for ManualClock {
 }
 
 /// Returns the `index`th customer of a shard, in a cluster that was bootstrapped with `shards` shards.
-pub(super) fn customer_on(shard: u32, shards: u32, index: usize) -> AccountId {
+pub(super) fn customer_on_shard(shard: u32, shards: u32, index: usize) -> AccountId {
     let is_on_shard = |account: &AccountId| {
         matches!(home(*account), Home::Slot(slot)
             if ((u32::from(slot.number()) + 1) * shards - 1) / u32::from(SLOTS) + 1 == shard)
@@ -49,7 +49,7 @@ pub(super) fn reserve(id: u128, payer: AccountId, payee: AccountId, amount: u128
 }
 
 /// Builds the post of a whole reservation. It names no account.
-pub(super) fn post_of(id: u128, pending: u128) -> Transfer {
+pub(super) fn post_of_reservation(id: u128, pending: u128) -> Transfer {
     Transfer {
         id: TransferId::new(id),
         pending_id: TransferId::new(pending),

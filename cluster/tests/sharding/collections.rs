@@ -1,6 +1,6 @@
 //! Work lists, collection cases and portfolio reports over loans on several shards.
 
-use super::cluster_pair::{Request, SingleAndShardedClusters, customer_on};
+use super::cluster_pair::{Request, SingleAndShardedClusters, customer_on_shard};
 use serde_json::{Value, json};
 
 async fn run(clusters: &mut SingleAndShardedClusters, line: Value) {
@@ -17,7 +17,7 @@ async fn query(clusters: &SingleAndShardedClusters, line: Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_and_reports_are_merged() {
-    let customers = [(1, 0), (2, 0), (3, 0), (3, 1)].map(|(shard, index)| customer_on(shard, 3, index));
+    let customers = [(1, 0), (2, 0), (3, 0), (3, 1)].map(|(shard, index)| customer_on_shard(shard, 3, index));
     let mut clusters = SingleAndShardedClusters::with_customers(3, &customers, 2_000).await;
     let product =
         json!({"op": "put_product", "id": 1, "ledger": 156, "period": {"unit": "month", "every": 1}});

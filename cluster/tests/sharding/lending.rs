@@ -1,6 +1,6 @@
 //! A loan product's limits on its total exposure and its number of borrowers.
 
-use super::cluster_pair::{Request, SingleAndShardedClusters, customer_on};
+use super::cluster_pair::{Request, SingleAndShardedClusters, customer_on_shard};
 use fen_book::AccountId;
 
 fn product(limits: &str) -> Request {
@@ -18,7 +18,7 @@ fn disburse(loan: u32, borrower: AccountId, amount: u32) -> Request {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn product_limits_apply_to_the_sum_of_all_shards() {
-    let customers = [(1, 0), (2, 0), (3, 0), (3, 1)].map(|(shard, index)| customer_on(shard, 3, index));
+    let customers = [(1, 0), (2, 0), (3, 0), (3, 1)].map(|(shard, index)| customer_on_shard(shard, 3, index));
     let [anna, bea, carl, dora] = customers;
     let mut clusters = SingleAndShardedClusters::with_customers(3, &customers, 1_000).await;
     let reverse = r#"{"op":"reverse","id":"900","event_id":"101","loan_id":"1"}"#.to_owned();
@@ -46,7 +46,7 @@ async fn product_limits_apply_to_the_sum_of_all_shards() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_loans_use_the_whole_limit_and_no_more() {
-    let customers = [1, 2, 3].map(|shard| customer_on(shard, 3, 0));
+    let customers = [1, 2, 3].map(|shard| customer_on_shard(shard, 3, 0));
     let mut clusters = SingleAndShardedClusters::with_customers(3, &customers, 1_000).await;
     clusters.expect(product(r#"{"exposure":10000}"#), &["created"]).await;
     let requests: Vec<Request> = (1..=18)

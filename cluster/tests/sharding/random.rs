@@ -4,7 +4,7 @@
 //! batch share no account, an account that gets closed has no cross-shard reservation, and a payment that both
 //! sides would reject may get either status.
 
-use super::cluster_pair::{Request, SingleAndShardedClusters, linked, post_of, reserve};
+use super::cluster_pair::{Request, SingleAndShardedClusters, linked, post_of_reservation, reserve};
 use crate::test_cluster::{BANK, customer, pay};
 use fen_book::{AccountId, Amount, Transfer, TransferFlags};
 
@@ -54,11 +54,11 @@ impl RandomRequestGenerator {
         if self.reserved.is_empty() || self.below(4) == 0 {
             let pending = self.id();
             self.announced.push(pending);
-            return post_of(self.id(), pending);
+            return post_of_reservation(self.id(), pending);
         }
         let index = self.index(self.reserved.len());
         let reservation = self.reserved[index];
-        let post = post_of(self.id(), reservation.id.get());
+        let post = post_of_reservation(self.id(), reservation.id.get());
         match self.below(5) {
             0 => Transfer { flags: TransferFlags::VOID_PENDING_TRANSFER, amount: Amount::ZERO, ..post },
             1 => Transfer { amount: Amount::new(self.amount()), ..post },
@@ -123,7 +123,7 @@ impl RandomRequestGenerator {
 }
 
 /// Returns whether the statuses agree, given that a cross-shard payment is checked on the payer's side first.
-fn is_either_side(single: &str, sharded: &str) -> bool {
+fn statuses_are_equivalent(single: &str, sharded: &str) -> bool {
     single == sharded || (single == "credit_account_already_closed" && sharded.starts_with("exceeds_"))
 }
 
@@ -141,7 +141,7 @@ async fn run(seed: u64) {
         let single = clusters.single.send(&request).await.unwrap();
         let sharded = clusters.sharded.send(&request).await.unwrap();
         assert!(
-            single.iter().zip(&sharded).all(|(single, sharded)| is_either_side(single, sharded)),
+            single.iter().zip(&sharded).all(|(single, sharded)| statuses_are_equivalent(single, sharded)),
             "seed {seed}, step {step}: {single:?} on one shard, {sharded:?} on {shards}: {request:?}"
         );
     }

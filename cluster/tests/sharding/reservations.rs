@@ -1,16 +1,18 @@
 //! Posts and voids that name no account.
 
-use super::cluster_pair::{Request, SingleAndShardedClusters, customer_on, linked, post_of, reserve};
+use super::cluster_pair::{
+    Request, SingleAndShardedClusters, customer_on_shard, linked, post_of_reservation, reserve,
+};
 use crate::test_cluster::{BANK, pay, post};
 use fen_book::{AccountId, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
 
 /// Returns two customers of each of two shards.
 fn customers() -> [AccountId; 4] {
-    [(1, 0), (1, 1), (2, 0), (2, 1)].map(|(shard, index)| customer_on(shard, 2, index))
+    [(1, 0), (1, 1), (2, 0), (2, 1)].map(|(shard, index)| customer_on_shard(shard, 2, index))
 }
 
-fn chain_post(id: u128, pending: u128) -> Request {
+fn post_chain_request(id: u128, pending: u128) -> Request {
     let (id, pending_id) = (TransferId::new(id), TransferId::new(pending));
     let flags = TransferFlags::POST_PENDING_TRANSFER;
     Request::ChainEnds(vec![ChainEnd { id, pending_id, flags, reserved: [0; 7] }])
@@ -24,24 +26,27 @@ async fn rejected_post_stays_rejected_on_every_shard() {
     let (missing, failed) = ("pending_transfer_not_found", "id_already_failed");
     for (id, payer, payee) in [(10, anna, bea), (20, carl, dora), (30, dora, anna)] {
         let posts = [
-            transfer(post_of(id + 1, id)),
-            Request::Receipts(vec![post_of(id + 2, id)]),
-            chain_post(id + 3, id),
+            transfer(post_of_reservation(id + 1, id)),
+            Request::Receipts(vec![post_of_reservation(id + 2, id)]),
+            post_chain_request(id + 3, id),
         ];
         for request in &posts {
             clusters.expect(request.clone(), &[missing]).await;
         }
-        let chain = vec![linked(pay(id + 4, BANK, carl, 1)), post_of(id + 5, id)];
+        let chain = vec![linked(pay(id + 4, BANK, carl, 1)), post_of_reservation(id + 5, id)];
         clusters.expect(Request::Transfers(chain), &["linked_event_failed", missing]).await;
         clusters.expect(transfer(reserve(id, payer, payee, 100)), &["created"]).await;
         for request in posts {
             clusters.expect(request, &[failed]).await;
         }
         clusters
-            .expect(transfer(Transfer { debit_account_id: payer, ..post_of(id + 1, id) }), &[failed])
+            .expect(
+                transfer(Transfer { debit_account_id: payer, ..post_of_reservation(id + 1, id) }),
+                &[failed],
+            )
             .await;
-        clusters.expect(transfer(post_of(id + 5, id)), &[failed]).await;
-        clusters.expect(transfer(post_of(id + 6, id)), &["created"]).await;
+        clusters.expect(transfer(post_of_reservation(id + 5, id)), &[failed]).await;
+        clusters.expect(transfer(post_of_reservation(id + 6, id)), &["created"]).await;
     }
     clusters.finish().await;
 }
@@ -52,9 +57,12 @@ async fn closed_payer_cannot_post_a_cross_shard_reservation() {
     let mut clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
     let close = Transfer { flags, ..pay(11, anna, bea, 0) };
-    let post = |id| Transfer { debit_account_id: anna, ..post_of(id, 10) };
-    let reopen =
-        Transfer { flags: TransferFlags::VOID_PENDING_TRANSFER, amount: close.amount, ..post_of(13, 11) };
+    let post = |id| Transfer { debit_account_id: anna, ..post_of_reservation(id, 10) };
+    let reopen = Transfer {
+        flags: TransferFlags::VOID_PENDING_TRANSFER,
+        amount: close.amount,
+        ..post_of_reservation(13, 11)
+    };
     for (events, statuses) in [
         (vec![reserve(10, anna, carl, 100)], &["created"][..]),
         (vec![close, post(12)], &["created", "debit_account_already_closed"][..]),
@@ -72,18 +80,21 @@ async fn closed_payee_receives_no_cross_shard_post() {
     let mut clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
     let close = Transfer { flags, ..pay(11, carl, dora, 0) };
-    let reopen =
-        Transfer { flags: TransferFlags::VOID_PENDING_TRANSFER, amount: close.amount, ..post_of(13, 11) };
-    let stamped = Transfer { timestamp: fen_book::Timestamp::new(u64::MAX), ..post_of(15, 10) };
+    let reopen = Transfer {
+        flags: TransferFlags::VOID_PENDING_TRANSFER,
+        amount: close.amount,
+        ..post_of_reservation(13, 11)
+    };
+    let stamped = Transfer { timestamp: fen_book::Timestamp::new(u64::MAX), ..post_of_reservation(15, 10) };
     for (event, status) in [
         (reserve(10, anna, carl, 100), "created"),
         (stamped, "timestamp_must_be_zero"),
         (close, "created"),
-        (post_of(12, 10), "credit_account_already_closed"),
-        (Transfer { debit_account_id: anna, ..post_of(16, 10) }, "credit_account_already_closed"),
+        (post_of_reservation(12, 10), "credit_account_already_closed"),
+        (Transfer { debit_account_id: anna, ..post_of_reservation(16, 10) }, "credit_account_already_closed"),
         (reopen, "created"),
-        (post_of(12, 10), "id_already_failed"),
-        (post_of(14, 10), "created"),
+        (post_of_reservation(12, 10), "id_already_failed"),
+        (post_of_reservation(14, 10), "created"),
     ] {
         clusters.expect(Request::Transfers(vec![event]), &[status]).await;
     }
@@ -91,7 +102,7 @@ async fn closed_payee_receives_no_cross_shard_post() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn batch_keeps_its_order_for_one_payer_and_chain_ends_cross_shards() {
+async fn batch_keeps_payer_order_and_chain_posts_work_across_shards() {
     let [anna, bea, carl, dora] = customers();
     let mut clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let batch = vec![
@@ -116,7 +127,7 @@ async fn batch_keeps_its_order_for_one_payer_and_chain_ends_cross_shards() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ambiguous_post_pays_nothing() {
+async fn post_with_ambiguous_reservation_id_moves_no_money() {
     let [anna, bea, carl, dora] = customers();
     let clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let (bank, client) = (&clusters.sharded, &clusters.sharded.client);
@@ -124,24 +135,27 @@ async fn ambiguous_post_pays_nothing() {
     for (event, status) in [
         (reserve(20, anna, bea, 100), Status::Created),
         (reserve(20, carl, dora, 700), Status::Created),
-        (post_of(21, 20), ambiguous),
-        (Transfer { debit_account_id: anna, ..post_of(21, 20) }, Status::Created),
+        (post_of_reservation(21, 20), ambiguous),
+        (Transfer { debit_account_id: anna, ..post_of_reservation(21, 20) }, Status::Created),
         // A retry is recognised. Any other post may still mean the reservation that has ended.
-        (post_of(21, 20), Status::Exists),
-        (post_of(22, 20), ambiguous),
+        (post_of_reservation(21, 20), Status::Exists),
+        (post_of_reservation(22, 20), ambiguous),
         // A payment with the same id is not a reservation.
         (reserve(30, anna, bea, 5), Status::Created),
         (pay(30, carl, dora, 7), Status::Created),
-        (post_of(31, 30), Status::Created),
+        (post_of_reservation(31, 30), Status::Created),
         // The payee can identify the reservation too.
         (reserve(40, anna, bea, 10), Status::Created),
         (reserve(40, carl, dora, 20), Status::Created),
-        (Transfer { credit_account_id: dora, ..post_of(41, 40) }, Status::Created),
+        (Transfer { credit_account_id: dora, ..post_of_reservation(41, 40) }, Status::Created),
     ] {
         assert_eq!(post(client, event).await, status, "{event:?}");
     }
-    assert_eq!(bank.send(&Request::Receipts(vec![post_of(23, 20)])).await.unwrap(), [ambiguous.name()]);
-    assert!(bank.send(&chain_post(24, 20)).await.unwrap_err().contains("ambiguous"));
+    assert_eq!(
+        bank.send(&Request::Receipts(vec![post_of_reservation(23, 20)])).await.unwrap(),
+        [ambiguous.name()]
+    );
+    assert!(bank.send(&post_chain_request(24, 20)).await.unwrap_err().contains("ambiguous"));
     let payers = client.lookup_accounts(&[anna, carl]).await.unwrap();
     let paid: Vec<u128> = payers.iter().flatten().map(|payer| payer.debits_posted.get()).collect();
     assert_eq!(paid, [100 + 5, 7 + 20]);
@@ -153,12 +167,12 @@ async fn reservation_is_posted_while_another_shard_is_down() {
     let [_, _, carl, dora] = customers();
     let clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let (client, context) = (&clusters.sharded.client, clusters.sharded.node.context());
-    assert_eq!(post(client, post_of(11, 10)).await, Status::PendingTransferNotFound);
+    assert_eq!(post(client, post_of_reservation(11, 10)).await, Status::PendingTransferNotFound);
     assert_eq!(post(client, reserve(10, carl, dora, 100)).await, Status::Created);
     let removed = context.router.stop_serving_shard(GroupId(1)).unwrap();
     assert!(client.lookup_transfers(&[TransferId::new(10)]).await.unwrap()[0].is_some());
-    assert_eq!(post(client, post_of(11, 10)).await, Status::IdAlreadyFailed);
-    assert_eq!(post(client, post_of(12, 10)).await, Status::Created);
+    assert_eq!(post(client, post_of_reservation(11, 10)).await, Status::IdAlreadyFailed);
+    assert_eq!(post(client, post_of_reservation(12, 10)).await, Status::Created);
     context.router.start_serving_shard(GroupId(1), removed);
     clusters.stop().await;
 }

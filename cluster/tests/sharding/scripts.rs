@@ -84,7 +84,10 @@ impl Subject for CommandRecorder<'_> {
 }
 
 /// Sends a request to the sharded cluster, and the events that it supports to the single shard.
-async fn send_supported(clusters: &mut SingleAndShardedClusters, mut request: Request) -> Result<(), String> {
+async fn send_supported_events(
+    clusters: &mut SingleAndShardedClusters,
+    mut request: Request,
+) -> Result<(), String> {
     let mut sharded = clusters.sharded.send(&request).await;
     if sharded.as_ref().is_err_and(|reason| reason.contains("shard") && !reason.contains("unavailable")) {
         return Ok(());
@@ -117,7 +120,7 @@ async fn run(path: &Path, shards: u32, timeout: Duration) -> Result<(), String> 
     for (clock, request) in requests {
         clusters.clock.0.store(clock, Ordering::Relaxed);
         if let Some(request) = request.filter(|_| result.is_ok()) {
-            result = send_supported(&mut clusters, request).await;
+            result = send_supported_events(&mut clusters, request).await;
         }
     }
     if result.is_ok() {

@@ -1,7 +1,7 @@
 //! Takings loans whose sales come from other shards, and security whose parties are on them.
 
 use super::cluster_pair::{
-    Request, SingleAndShardedClusters, SingleNodeCluster, customer_on, post_of, reserve,
+    Request, SingleAndShardedClusters, SingleNodeCluster, customer_on_shard, post_of_reservation, reserve,
 };
 use crate::test_cluster::{BANK, pay};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
@@ -41,8 +41,8 @@ fn guarantee(borrower: AccountId, guarantor: AccountId) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sales_and_reversals_from_another_shard_change_the_loan_alike() {
-    let customers = [(1, 0), (1, 1), (2, 0)].map(|(shard, index)| customer_on(shard, 2, index));
+async fn cross_shard_sales_and_reversals_change_loans_as_on_one_shard() {
+    let customers = [(1, 0), (1, 1), (2, 0)].map(|(shard, index)| customer_on_shard(shard, 2, index));
     let [vendor, neighbour, buyer] = customers;
     let mut clusters = SingleAndShardedClusters::with_customers(2, &customers, 50_000).await;
     run(&mut clusters, r#"{"op":"put_product","id":7,"ledger":156}"#.to_owned(), "created").await;
@@ -59,7 +59,7 @@ async fn sales_and_reversals_from_another_shard_change_the_loan_alike() {
     post(&mut clusters, pay(10, buyer, vendor, 10_000)).await;
     post(&mut clusters, reserve(11, buyer, vendor, 20_000)).await;
     assert_eq!(repaid_amount(&clusters).await, "1300");
-    post(&mut clusters, post_of(12, 11)).await;
+    post(&mut clusters, post_of_reservation(12, 11)).await;
     assert_eq!(repaid_amount(&clusters).await, "3900");
     for (sale, amount, left) in [(10, 10_000, "2600"), (12, 20_000, "0")] {
         let id = reversal_id(TransferId::new(sale)).get();
@@ -101,8 +101,8 @@ async fn wait_for_same_loan_security(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn guarantors_owners_and_members_on_another_shard_secure_a_loan_alike() {
-    let customers = [(1, 0), (2, 0), (2, 1)].map(|(shard, index)| customer_on(shard, 2, index));
+async fn cross_shard_loan_security_behaves_as_on_one_shard() {
+    let customers = [(1, 0), (2, 0), (2, 1)].map(|(shard, index)| customer_on_shard(shard, 2, index));
     let [vendor, guarantor, leader] = customers;
     let mut clusters = SingleAndShardedClusters::with_customers(2, &customers, 50_000).await;
     let on_loan =
@@ -112,7 +112,7 @@ async fn guarantors_owners_and_members_on_another_shard_secure_a_loan_alike() {
         (r#"{"op":"put_product","id":7,"ledger":156}"#.to_owned(), "created"),
         (r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned(), "created"),
         (disburse(vendor).replace("2027-01-01", "2026-05-02"), "created"),
-        (guarantee(vendor, customer_on(2, 2, 2)), "guarantor_not_found"),
+        (guarantee(vendor, customer_on_shard(2, 2, 2)), "guarantor_not_found"),
         (guarantee(vendor, guarantor), "created"),
         (guarantee(vendor, guarantor), "exists"),
         (

@@ -13,7 +13,7 @@ use fen_cluster::{
     Config, Node, NodeEnvironment, NodeError, NodeResourceLimits, PemCredentials, SecurityConfig,
     TimingConfig,
 };
-use fen_net::{CertificateAuthority, NODES_NAME, NetError, NodeId, ReleaseVersions, node_name};
+use fen_net::{CertificateAuthority, NetError, NodeId, ReleaseVersions, SHARED_NODE_DNS_NAME, node_name};
 use fen_store::disk::{MemoryDisk, RealDisk};
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -125,7 +125,9 @@ impl TestCluster {
         for (index, config) in configs.iter().enumerate() {
             let runtime = runtime();
             nodes.push(Some(
-                start_on(&runtime, config, disks.get(index), ReleaseVersions::CURRENT).await.unwrap(),
+                start_node_on_disk(&runtime, config, disks.get(index), ReleaseVersions::CURRENT)
+                    .await
+                    .unwrap(),
             ));
             runtimes.push(Some(runtime));
         }
@@ -166,7 +168,13 @@ impl TestCluster {
         let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
         let (node, runtime) = loop {
             let runtime = runtime();
-            match start_on(&runtime, &self.configs[index], self.disks.get(index), self.releases[index]).await
+            match start_node_on_disk(
+                &runtime,
+                &self.configs[index],
+                self.disks.get(index),
+                self.releases[index],
+            )
+            .await
             {
                 Ok(node) => break (node, runtime),
                 Err(error) => {
@@ -184,8 +192,13 @@ impl TestCluster {
     pub async fn startup_error(&self, index: usize) -> String {
         loop {
             let runtime = runtime();
-            let started =
-                start_on(&runtime, &self.configs[index], self.disks.get(index), self.releases[index]).await;
+            let started = start_node_on_disk(
+                &runtime,
+                &self.configs[index],
+                self.disks.get(index),
+                self.releases[index],
+            )
+            .await;
             let fault = match started {
                 Ok(node) => {
                     let failed =
@@ -296,7 +309,7 @@ fn runtime() -> Runtime {
     tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap()
 }
 
-async fn start_on(
+async fn start_node_on_disk(
     runtime: &Runtime,
     config: &Config,
     disk: Option<&Arc<MemoryDisk>>,
@@ -311,7 +324,7 @@ async fn start_on(
 }
 
 fn certificates(directory: &Path, node: u64, ca: &CertificateAuthority) -> SecurityConfig {
-    let (certificate, key) = ca.issue(&[node_name(NodeId(node)), NODES_NAME.to_owned()]).unwrap();
+    let (certificate, key) = ca.issue(&[node_name(NodeId(node)), SHARED_NODE_DNS_NAME.to_owned()]).unwrap();
     let write = |name: String, text: &str| {
         let path = directory.join(name);
         std::fs::write(&path, text).unwrap();

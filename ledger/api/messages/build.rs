@@ -24,10 +24,10 @@ const AREA_STRUCT_NAMES: [(&str, &str); 9] = [
 fn main() -> BuildResult<()> {
     println!("cargo::rerun-if-changed=locales");
     let out = PathBuf::from(env::var("OUT_DIR")?);
-    fs::write(out.join("files.rs"), file_table()?)?;
+    fs::write(out.join("files.rs"), generate_file_table()?)?;
     let mut structs = String::new();
     for (area, name) in AREA_STRUCT_NAMES {
-        structs += &area_struct(area, name)?;
+        structs += &generate_area_struct(area, name)?;
     }
     Ok(fs::write(out.join("labels.rs"), structs)?)
 }
@@ -45,7 +45,7 @@ fn collect_files(directory: &Path, found: &mut Vec<PathBuf>) -> BuildResult<()> 
 }
 
 /// Generates the table of all files. `locales/en/cli/loan.ftl` is the area `cli-loan` of the language `en`.
-fn file_table() -> BuildResult<String> {
+fn generate_file_table() -> BuildResult<String> {
     let mut files = Vec::new();
     collect_files(Path::new("locales"), &mut files)?;
     files.sort();
@@ -65,7 +65,7 @@ fn file_table() -> BuildResult<String> {
 
 /// Generates a struct with a field for each English message of an area: a text, or a `MessageTemplate` if the message
 /// has arguments.
-fn area_struct(area: &str, name: &str) -> BuildResult<String> {
+fn generate_area_struct(area: &str, name: &str) -> BuildResult<String> {
     let source = fs::read_to_string(format!("locales/en/{area}.ftl"))?;
     let prefix = area.replace('/', "-") + "-";
     let mut messages: Vec<(&str, bool)> = Vec::new();

@@ -1,6 +1,6 @@
 //! The part of an audit that runs without blocking commands.
 
-use super::{Audit, BalanceRecount, chunk_of};
+use super::{Audit, BalanceRecount, chunk_of_record};
 use crate::shard::Shard;
 use fen_book::slots::{SlotIndex, hash_of};
 use fen_book::{AccountId, AccountSlot, CHUNK_RECORDS, RecordNumber};
@@ -9,7 +9,7 @@ use fen_store::journal::Journal;
 use std::sync::Arc;
 
 /// The maximum number of new records left for the shard's thread, which takes a few tens of milliseconds.
-const REMAINING_RECORDS_MAX: u64 = 2 * CHUNK_RECORDS as u64;
+const FOREGROUND_AUDIT_RECORDS_MAX: u64 = 2 * CHUNK_RECORDS as u64;
 
 /// The totals of sealed history, for comparison with a shard.
 ///
@@ -85,9 +85,9 @@ impl SealedAudit {
     pub fn sum_and_verify_until(&mut self, position: &AuditPosition) -> bool {
         self.accounts.extend(&position.new_accounts);
         let (first, journal) = (self.next, Arc::clone(&self.journal));
-        let is_large = position.below.get().saturating_sub(first.get()) > REMAINING_RECORDS_MAX;
+        let is_large = position.below.get().saturating_sub(first.get()) > FOREGROUND_AUDIT_RECORDS_MAX;
         let errors = if is_large {
-            self.sum_in_background(position, first)
+            self.recount_and_verify_in_background(position, first)
         } else {
             self.recount_records_below(position.below);
             verify(&journal, first)
@@ -98,7 +98,11 @@ impl SealedAudit {
         is_large
     }
 
-    fn sum_in_background(&mut self, position: &AuditPosition, first: RecordNumber) -> Vec<String> {
+    fn recount_and_verify_in_background(
+        &mut self,
+        position: &AuditPosition,
+        first: RecordNumber,
+    ) -> Vec<String> {
         let journal = Arc::clone(&self.journal);
         std::thread::scope(|scope| {
             // Hashing the records takes as long as summing them, so run both in parallel.
@@ -127,7 +131,7 @@ impl SealedAudit {
                 Err(error) => recount.record_error(error.to_string()),
             }
         }
-        recount.mark_chunks_lost(*next, below);
+        recount.mark_chunks_unreadable(*next, below);
         *next = below.max(*next);
     }
 
@@ -164,7 +168,7 @@ fn verify(journal: &Journal, from: RecordNumber) -> Vec<String> {
         errors.extend(journal.verify_record_roots());
     }
     // This includes segments that the book still holds in memory.
-    let is_new = |number: &u32| *number >= chunk_of(from);
+    let is_new = |number: &u32| *number >= chunk_of_record(from);
     let segments = journal.segment_hashes().into_iter().map(|(number, _)| number).filter(is_new);
     errors.extend(segments.filter_map(|number| journal.verify_segment(number).err()));
     errors.iter().map(ToString::to_string).collect()

@@ -13,23 +13,26 @@ use fen_book::loan::view::LoanView;
 use fen_book::{AccountId, Amount, BusinessDate, Outcome, TransferId};
 use fen_terms::Day;
 
-const REPLY_TYPE_INVARIANT: &str = "the reply type matches the command";
+const REPLY_MISMATCH_MESSAGE: &str = "the reply type matches the command";
 /// Selects the loan's own account.
-const OWN_ACCOUNT: AccountId = AccountId::ZERO;
+const USE_LOANS_OWN_ACCOUNT: AccountId = AccountId::ZERO;
 
 const fn repay_action(account_id: AccountId, amount: Amount) -> LoanAction {
     LoanAction::Repay { account_id, amount, in_advance: None }
 }
 
-fn check_accepted(reply: &LoanReply) -> Result<Outcome<LoanStatus>, LendingError> {
-    let LoanReply::Orders(outcomes) = reply else { unreachable!("{REPLY_TYPE_INVARIANT}") };
+fn accepted_loan_outcome(reply: &LoanReply) -> Result<Outcome<LoanStatus>, LendingError> {
+    let LoanReply::Orders(outcomes) = reply else { unreachable!("{REPLY_MISMATCH_MESSAGE}") };
     let outcome = *outcomes.first().expect("each event has an outcome");
     let is_accepted = matches!(outcome.status, LoanStatus::Created | LoanStatus::Exists);
     if is_accepted { Ok(outcome) } else { Err(LendingError::Rejected(outcome.status)) }
 }
 
-fn check_registered(reply: &LoanReply, product: ProductNumber) -> Result<ProductNumber, LendingError> {
-    let LoanReply::Product(outcome) = reply else { unreachable!("{REPLY_TYPE_INVARIANT}") };
+fn check_product_registered(
+    reply: &LoanReply,
+    product: ProductNumber,
+) -> Result<ProductNumber, LendingError> {
+    let LoanReply::Product(outcome) = reply else { unreachable!("{REPLY_MISMATCH_MESSAGE}") };
     let is_accepted = matches!(outcome.status, ProductStatus::Created | ProductStatus::Exists);
     if is_accepted { Ok(product) } else { Err(LendingError::InvalidProduct(outcome.status)) }
 }
@@ -40,7 +43,7 @@ const fn day_end_step(through: Day) -> LoanCommand {
 
 /// Returns the business date once day-end is complete.
 fn date_after_day_end(reply: &LoanReply) -> Result<Option<Day>, LendingError> {
-    let LoanReply::DayEnd(step) = reply else { unreachable!("{REPLY_TYPE_INVARIANT}") };
+    let LoanReply::DayEnd(step) = reply else { unreachable!("{REPLY_MISMATCH_MESSAGE}") };
     if !matches!(step.outcome.status, LoanStatus::Created | LoanStatus::DayAlreadyClosed) {
         return Err(LendingError::Rejected(step.outcome.status));
     }
@@ -70,7 +73,7 @@ macro_rules! lending_methods {
             /// Returns [`LendingError::InvalidProduct`] if the product is rejected.
             pub $($async)? fn register_product(&self, product: Product) -> Result<ProductNumber, LendingError> {
                 let (number, command) = (ProductNumber(product.id), LoanCommand::PutProduct(Box::new(product)));
-                check_registered(&$run!(self.loans(&command))?, number)
+                check_product_registered(&$run!(self.loans(&command))?, number)
             }
 
             /// Closes all business days up to and including `through`, and returns the new business date. Other
@@ -112,8 +115,8 @@ macro_rules! lending_methods {
             request: LoanRequest,
             $($argument: $kind),*
         ) -> Result<Outcome<LoanStatus>, LendingError> {
-            let command = LoanCommand::Orders(vec![request.into_order($action)]);
-            check_accepted(&$run!(self.loans(&command))?)
+            let command = LoanCommand::Orders(vec![request.into_loan_order($action)]);
+            accepted_loan_outcome(&$run!(self.loans(&command))?)
         }
     };
     ($($rows:tt)*) => {
@@ -146,11 +149,11 @@ lending_methods! {
     }
     /// Collects a repayment from the loan's account.
     repay(amount: Amount) {
-        repay_action(OWN_ACCOUNT, amount)
+        repay_action(USE_LOANS_OWN_ACCOUNT, amount)
     }
     /// Collects everything that is due from the loan's account.
     repay_due() {
-        repay_action(OWN_ACCOUNT, DUE)
+        repay_action(USE_LOANS_OWN_ACCOUNT, DUE)
     }
     /// Collects a repayment from another account.
     repay_from(account: AccountId, amount: Amount) {
@@ -158,7 +161,7 @@ lending_methods! {
     }
     /// Collects a prepayment from the loan's account.
     prepay(amount: Amount) {
-        LoanAction::Prepay { account_id: OWN_ACCOUNT, amount }
+        LoanAction::Prepay { account_id: USE_LOANS_OWN_ACCOUNT, amount }
     }
     /// Charges a fee or a penalty.
     charge(kind: ChargeKind, amount: Amount, due_on: Day) {
@@ -178,11 +181,11 @@ lending_methods! {
     }
     /// Returns a recalled repayment to the loan's account.
     chargeback(amount: Amount) {
-        LoanAction::Chargeback { account_id: OWN_ACCOUNT, amount }
+        LoanAction::Chargeback { account_id: USE_LOANS_OWN_ACCOUNT, amount }
     }
     /// Refunds an overpaid balance to the loan's account.
     refund(amount: Amount) {
-        LoanAction::Refund { account_id: OWN_ACCOUNT, amount }
+        LoanAction::Refund { account_id: USE_LOANS_OWN_ACCOUNT, amount }
     }
     /// Changes due dates, the rate or the number of instalments.
     reschedule(change: Reschedule) {
@@ -198,7 +201,7 @@ lending_methods! {
     }
     /// Collects a recovery from the loan's account after a write-off.
     recover(amount: Amount) {
-        LoanAction::Recover { account_id: OWN_ACCOUNT, amount }
+        LoanAction::Recover { account_id: USE_LOANS_OWN_ACCOUNT, amount }
     }
     /// Sells the loan to a buyer, identified by the bank's own numbering.
     sell_loan(buyer: u128) {
@@ -214,6 +217,6 @@ lending_methods! {
     }
     /// Closes the loan for an agreed payment from its account, and waives the rest of the payoff amount.
     settle_loan(payment: Amount) {
-        LoanAction::Settle { account_id: OWN_ACCOUNT, amount: payment }
+        LoanAction::Settle { account_id: USE_LOANS_OWN_ACCOUNT, amount: payment }
     }
 }

@@ -36,7 +36,7 @@ impl LoanRequest {
         Self { effective_on: Some(day), ..self }
     }
 
-    pub(super) fn into_order(self, act: LoanAction) -> LoanOrder {
+    pub(super) fn into_loan_order(self, act: LoanAction) -> LoanOrder {
         let effective_on = BusinessDate::new(self.effective_on.map_or(0, Day::number));
         LoanOrder { id: self.id.get(), loan_id: self.loan.0, effective_on, act }
     }

@@ -1,10 +1,10 @@
 //! Compares all accounts as of a past day with each account's statement, before and after sealing.
 
-use crate::world::{CASH, Posting, SLEEPER, World, posting, world};
+use crate::world::{CASH_ACCOUNT, DORMANT_ACCOUNT, HistoryFixture, Posting, posting, world};
 use fen_ledger::{AccountId, Balances, BusinessDate, Direction, LoanCommand, Period, StatementQuery};
 use std::collections::BTreeMap;
 
-fn close_day(world: &World, day: i32) {
+fn close_day(world: &HistoryFixture, day: i32) {
     world.ledger.loans(&LoanCommand::DayEnd { through: BusinessDate::new(day), loans_max: 0 }).unwrap();
 }
 
@@ -17,20 +17,20 @@ fn balances(account: &fen_ledger::Account) -> Balances {
     }
 }
 
-fn postings(world: &mut World, first_id: u128, count: u128) {
+fn postings(world: &mut HistoryFixture, first_id: u128, count: u128) {
     let mut seed = u64::try_from(first_id).unwrap();
     let postings: Vec<Posting> =
         (first_id..first_id + count).filter(|id| id % 10 != 7).map(|id| posting(id, &mut seed)).collect();
     world.post(&postings);
 }
 
-fn check(world: &World, days: &[(i32, usize)]) {
+fn check(world: &HistoryFixture, days: &[(i32, usize)]) {
     // Each account's closing balances on the previously checked day.
     let mut before: BTreeMap<u128, (i32, Balances)> = BTreeMap::new();
     for (day, posted) in days {
         let accounts = world.ledger.accounts_as_of(BusinessDate::new(*day)).unwrap();
-        assert_eq!(accounts.len(), usize::try_from(SLEEPER).unwrap());
-        for id in [CASH, 9, SLEEPER] {
+        assert_eq!(accounts.len(), usize::try_from(DORMANT_ACCOUNT).unwrap());
+        for id in [CASH_ACCOUNT, 9, DORMANT_ACCOUNT] {
             let number = u64::try_from(*posted).unwrap();
             let last = world.entries(id).into_iter().rev().find(|(at, ..)| *at < number);
             let expected = last.map(|(_, _, balances)| balances).unwrap_or_default();

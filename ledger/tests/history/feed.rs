@@ -1,6 +1,6 @@
 //! Compares the change feed with a reference list of all posted transfers.
 
-use crate::world::{SLEEPER, World, open, segment, world};
+use crate::world::{DORMANT_ACCOUNT, HistoryFixture, open, segment, world};
 use fen_book::LimitChange;
 use fen_book::non_money::LIMIT_CODE;
 use fen_ledger::agreements::{AgreementAction, AgreementCommand, AgreementOrder, AgreementStatus};
@@ -33,13 +33,13 @@ fn transfers(pages: &[FeedPage]) -> Vec<Transfer> {
     pages.iter().flat_map(|page| page.changes.iter().filter_map(transfer)).collect()
 }
 
-fn check(world: &World) {
+fn check(world: &HistoryFixture) {
     let all: Vec<Transfer> = world.posted.iter().map(|(transfer, _)| *transfer).collect();
     let request = FeedRequest { limit: 5_000, ..FeedRequest::default() };
     let received = pages(&world.ledger, request);
     assert!(transfers(&received) == all);
     let changes: Vec<_> = received.iter().flat_map(|page| &page.changes).collect();
-    let accounts = usize::try_from(SLEEPER).unwrap();
+    let accounts = usize::try_from(DORMANT_ACCOUNT).unwrap();
     assert_eq!(changes.len(), accounts + all.len());
     assert!(changes[..accounts].iter().all(|(_, change)| matches!(change, Change::Opened(_))));
     // Resuming after any change returns the remaining changes.

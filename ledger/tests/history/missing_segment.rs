@@ -1,7 +1,7 @@
 //! Part of the history is unavailable, as with an unmounted archive. Every query reports it and returns the
 //! rest, and positions issued in the meantime stay valid when it returns.
 
-use crate::world::{CASH, World, open, segment, world};
+use crate::world::{CASH_ACCOUNT, HistoryFixture, open, segment, world};
 use fen_ledger::search::Bounds;
 use fen_ledger::{
     AccountId, Amount, FeedRequest, Ledger, Period, Timestamp, Transfer, TransferSearch, TurnoverQuery,
@@ -11,9 +11,9 @@ use std::path::Path;
 
 /// The second of four segments.
 const MISSING_RECORDS: std::ops::Range<usize> = 65_536..131_072;
-const MOVED_NAME: &str = "elsewhere";
+const MOVED_SEGMENT_NAME: &str = "elsewhere";
 
-fn close(world: &mut World) {
+fn close(world: &mut HistoryFixture) {
     drop(std::mem::replace(&mut world.ledger, Ledger::in_memory(Timestamp::new(1))));
 }
 
@@ -21,7 +21,7 @@ fn reports_missing_segment<T: AsRef<str>>(errors: &[T]) -> bool {
     errors.len() == 1 && errors[0].as_ref().contains("segment 1 is missing from journal")
 }
 
-fn check_search(world: &World, search: &TransferSearch) {
+fn check_search(world: &HistoryFixture, search: &TransferSearch) {
     let available = |(number, (transfer, _)): (usize, &(Transfer, [u128; 3]))| {
         (!MISSING_RECORDS.contains(&number) && search.matches(transfer)).then_some(*transfer)
     };
@@ -34,7 +34,7 @@ fn check_search(world: &World, search: &TransferSearch) {
 #[test]
 fn missing_segment_is_reported_and_the_rest_is_served() {
     let mut world = world().reopen();
-    let (segment_path, moved_path) = (segment(&world.disk, 1), Path::new(MOVED_NAME));
+    let (segment_path, moved_path) = (segment(&world.disk, 1), Path::new(MOVED_SEGMENT_NAME));
     close(&mut world);
     world.disk.rename(&segment_path, moved_path).unwrap();
     world.ledger = open(&world.disk);
@@ -42,7 +42,7 @@ fn missing_segment_is_reported_and_the_rest_is_served() {
     let few =
         TransferSearch { amount: Bounds::only(Amount::new(999)), limit: 8_189, ..TransferSearch::default() };
     check_search(&world, &few);
-    check_search(&world, &TransferSearch { account_id: Some(AccountId::new(CASH)), ..few.clone() });
+    check_search(&world, &TransferSearch { account_id: Some(AccountId::new(CASH_ACCOUNT)), ..few.clone() });
     // The period starts or ends in the missing segment.
     for (min, max) in [(70_000, 200_000), (10, 70_000)] {
         let timestamp: Bounds<Timestamp> = (world.timestamp(min)..=world.timestamp(max)).into();
@@ -85,7 +85,7 @@ fn feed_position_after_a_gap_survives_segment_restore() {
     let all: Vec<_> = (0..4).map(|number| segment(&world.disk, number)).collect();
     close(&mut world);
     for (number, file) in all.iter().enumerate() {
-        world.disk.rename(file, Path::new(&format!("{MOVED_NAME}-{number}"))).unwrap();
+        world.disk.rename(file, Path::new(&format!("{MOVED_SEGMENT_NAME}-{number}"))).unwrap();
     }
     world.ledger = open(&world.disk);
     let request = FeedRequest { limit: 1, ..FeedRequest::default() };
@@ -93,7 +93,7 @@ fn feed_position_after_a_gap_survives_segment_restore() {
     assert_eq!((page.changes.len(), page.gaps.len()), (1, 1));
     close(&mut world);
     for (number, file) in all.iter().enumerate() {
-        world.disk.rename(Path::new(&format!("{MOVED_NAME}-{number}")), file).unwrap();
+        world.disk.rename(Path::new(&format!("{MOVED_SEGMENT_NAME}-{number}")), file).unwrap();
     }
     world.ledger = open(&world.disk);
     world.ledger.feed(&FeedRequest { from: page.next, ..request }).unwrap();

@@ -1,13 +1,13 @@
 //! Compares searches with a full scan of the records.
 
-use crate::world::{CASH, SLEEPER, World, world};
+use crate::world::{CASH_ACCOUNT, DORMANT_ACCOUNT, HistoryFixture, world};
 use fen_ledger::search::Bounds;
 use fen_ledger::{
     Account, AccountId, AccountSearch, Amount, Code, Direction, LedgerCode, Timestamp, Transfer,
     TransferFlags, TransferId, TransferSearch,
 };
 
-fn check(world: &World, search: &TransferSearch) {
+fn check(world: &HistoryFixture, search: &TransferSearch) {
     let all = world.posted.iter().map(|(transfer, _)| transfer);
     let mut matching: Vec<&Transfer> = all.filter(|transfer| search.matches(transfer)).collect();
     for direction in [Direction::OldestFirst, Direction::NewestFirst] {
@@ -24,7 +24,7 @@ fn check(world: &World, search: &TransferSearch) {
     }
 }
 
-fn check_all(world: &World) {
+fn check_all(world: &HistoryFixture) {
     let all = TransferSearch::default();
     let big: Bounds<Amount> = (Amount::new(990)..=Amount::MAX).into();
     let middle: Bounds<Timestamp> = (world.timestamp(60_000)..=world.timestamp(140_000)).into();
@@ -49,7 +49,7 @@ fn check_all(world: &World) {
             ..all.clone()
         },
     );
-    for id in [CASH, 9, SLEEPER].map(AccountId::new) {
+    for id in [CASH_ACCOUNT, 9, DORMANT_ACCOUNT].map(AccountId::new) {
         check(world, &TransferSearch { account_id: Some(id), ..all.clone() });
         check(
             world,
@@ -63,7 +63,7 @@ fn check_all(world: &World) {
             world,
             &TransferSearch {
                 credit_account_id: Some(id),
-                debit_account_id: Some(AccountId::new(CASH)),
+                debit_account_id: Some(AccountId::new(CASH_ACCOUNT)),
                 ..all.clone()
             },
         );
@@ -79,7 +79,7 @@ fn searches_match_a_full_scan() {
     let world = world.reopen();
     check_all(&world);
 
-    let ids: Vec<AccountId> = (1..=SLEEPER).map(AccountId::new).collect();
+    let ids: Vec<AccountId> = (1..=DORMANT_ACCOUNT).map(AccountId::new).collect();
     let accounts: Vec<Account> = world.ledger.lookup_accounts(&ids).unwrap().into_iter().flatten().collect();
     let busy: Bounds<Amount> = (Amount::new(350_000)..=Amount::MAX).into();
     let search = AccountSearch { credits_posted: busy, limit: 50, ..AccountSearch::default() };

@@ -2,7 +2,10 @@
 //! period, for accounts in every block and for rarely used ones, before and after sealing, and with corrupt
 //! or missing history.
 
-use crate::world::{CASH, Posting, SLEEPER, World, open, posting, segment, without_transfers, world};
+use crate::world::{
+    CASH_ACCOUNT, DORMANT_ACCOUNT, HistoryFixture, Posting, fixture_without_transfers, open, posting,
+    segment, world,
+};
 use fen_ledger::{
     Account, AccountId, Amount, Balances, BusinessDate, Code, CreateTransferStatus, Cursor, Direction,
     Ledger, LedgerCode, LedgerError, LoanCommand, Period, Statement, StatementLine, StatementQuery,
@@ -10,7 +13,7 @@ use fen_ledger::{
 };
 use fen_store::disk::Disk;
 
-impl World {
+impl HistoryFixture {
     fn check(&self, id: u128, period: Period, limit: u32) {
         let all = self.entries(id);
         let (min, max) = match period {
@@ -66,19 +69,19 @@ fn line_tuple(line: &StatementLine) -> (u64, Transfer, Balances) {
     (line.number.get(), line.transfer, line.balances)
 }
 
-fn page_of(id: u128, direction: Direction, limit: u32) -> StatementQuery {
+fn statement_query(id: u128, direction: Direction, limit: u32) -> StatementQuery {
     StatementQuery { account_id: AccountId::new(id), period: Period::All, direction, after: None, limit }
 }
 
-fn check_all(world: &World) {
+fn check_all(world: &HistoryFixture) {
     let timestamps =
         |min: usize, max: usize| Period::Stamps { min: world.timestamp(min), max: world.timestamp(max) };
-    for id in [CASH, 7, 399, SLEEPER] {
+    for id in [CASH_ACCOUNT, 7, 399, DORMANT_ACCOUNT] {
         world.check(id, Period::All, 8_189);
     }
     world.check(9, Period::All, 37);
-    world.check(SLEEPER, Period::All, 1);
-    for id in [CASH, 8, SLEEPER] {
+    world.check(DORMANT_ACCOUNT, Period::All, 1);
+    for id in [CASH_ACCOUNT, 8, DORMANT_ACCOUNT] {
         world.check(id, timestamps(10, 70_000), 2_000);
         world.check(id, timestamps(65_536, 65_536 + 255), 100);
         world.check(id, timestamps(150_001, 270_000), 5_000);
@@ -93,16 +96,16 @@ fn statements_match_the_reference_records() {
     check_all(&world);
     world = world.reopen();
     check_all(&world);
-    assert_eq!(world.ledger.statement(&page_of(9_999, Direction::OldestFirst, 5)).unwrap(), None);
+    assert_eq!(world.ledger.statement(&statement_query(9_999, Direction::OldestFirst, 5)).unwrap(), None);
     check_cursors_are_stable(&mut world);
 }
 
 /// Checks that a cursor resumes at its position, regardless of later postings.
-fn check_cursors_are_stable(world: &mut World) {
+fn check_cursors_are_stable(world: &mut HistoryFixture) {
     for (direction, first_id) in
         [(Direction::OldestFirst, 1_000_000u128), (Direction::NewestFirst, 2_000_000)]
     {
-        let first = world.ledger.statement(&page_of(CASH, direction, 100)).unwrap().unwrap();
+        let first = world.ledger.statement(&statement_query(CASH_ACCOUNT, direction, 100)).unwrap().unwrap();
         let last = first.lines[99].number.get();
         let next = first.next.unwrap().to_string();
         let mut seed = 99;
@@ -110,10 +113,10 @@ fn check_cursors_are_stable(world: &mut World) {
             (first_id..first_id + 50).filter(|id| id % 10 != 7).map(|id| posting(id, &mut seed)).collect();
         world.post(&more);
         let after = Some(next.parse::<Cursor>().unwrap());
-        let second = StatementQuery { after, ..page_of(CASH, direction, 100) };
+        let second = StatementQuery { after, ..statement_query(CASH_ACCOUNT, direction, 100) };
         let second = world.ledger.statement(&second).unwrap().unwrap();
         let lines: Vec<_> = second.lines.iter().map(line_tuple).collect();
-        let all = world.entries(CASH).into_iter();
+        let all = world.entries(CASH_ACCOUNT).into_iter();
         let expected: Vec<_> = match direction {
             Direction::OldestFirst => all.filter(|(number, ..)| *number > last).take(100).collect(),
             Direction::NewestFirst => all.rev().filter(|(number, ..)| *number < last).take(100).collect(),
@@ -146,7 +149,7 @@ fn foreign_cursor_is_rejected() {
         ledger.create_transfers(&(1..=count).map(transfer).collect::<Vec<_>>()).unwrap();
         ledger
     });
-    let request = page_of(1, Direction::OldestFirst, 5);
+    let request = statement_query(1, Direction::OldestFirst, 5);
     let cursor = |ledger: &Ledger, limit| {
         ledger.statement(&StatementQuery { limit, ..request }).unwrap().unwrap().next
     };
@@ -202,7 +205,7 @@ fn closed_day_balance_never_changes() {
     };
     let statement_for = |first, last| {
         let period = Period::Booked { first: BusinessDate::new(first), last: BusinessDate::new(last) };
-        let request = StatementQuery { period, ..page_of(2, Direction::OldestFirst, 100) };
+        let request = StatementQuery { period, ..statement_query(2, Direction::OldestFirst, 100) };
         let page = ledger.statement(&request).unwrap().unwrap();
         let ids: Vec<u128> = page.lines.iter().map(|line| line.transfer.id.get()).collect();
         let days: Vec<i32> = page.lines.iter().map(|line| line.booked_on.get()).collect();
@@ -234,12 +237,12 @@ fn closed_day_balance_never_changes() {
 #[test]
 fn corrupt_block_is_reported_and_hides_only_its_lines() {
     let world = world().reopen();
-    let all_entries = world.entries(CASH);
+    let all_entries = world.entries(CASH_ACCOUNT);
     // Corrupt a block in the middle of the second segment.
     let corrupt = segment(&world.disk, 1);
     assert!(world.disk.flip_bit(&corrupt, 200_000, 3));
     for direction in [Direction::OldestFirst, Direction::NewestFirst] {
-        let pages = world.pages(&page_of(CASH, direction, 8_189));
+        let pages = world.pages(&statement_query(CASH_ACCOUNT, direction, 8_189));
         let errors: Vec<_> = pages.iter().flat_map(|page| &page.faults).collect();
         assert!(!errors.is_empty(), "{direction:?}");
         for error in errors {
@@ -260,14 +263,19 @@ fn corrupt_block_is_reported_and_hides_only_its_lines() {
 #[test]
 fn missing_segment_is_reported() {
     let mut world = world().reopen();
-    let cursor = world.ledger.statement(&page_of(CASH, Direction::OldestFirst, 100)).unwrap().unwrap().next;
+    let cursor = world
+        .ledger
+        .statement(&statement_query(CASH_ACCOUNT, Direction::OldestFirst, 100))
+        .unwrap()
+        .unwrap()
+        .next;
     let segment_path = segment(&world.disk, 0);
     drop(std::mem::replace(&mut world.ledger, Ledger::in_memory(Timestamp::new(1))));
     world.disk.remove(&segment_path).unwrap();
     world.ledger = open(&world.disk);
-    let pages = world.pages(&page_of(CASH, Direction::NewestFirst, 8_189));
+    let pages = world.pages(&statement_query(CASH_ACCOUNT, Direction::NewestFirst, 8_189));
     let lines: usize = pages.iter().map(|page| page.lines.len()).sum();
-    let entries = world.entries(CASH);
+    let entries = world.entries(CASH_ACCOUNT);
     let expected_lines = entries.iter().filter(|(number, ..)| *number >= 65_536).count();
     assert_eq!(lines, expected_lines, "all lines from the other segments");
     assert!(
@@ -275,7 +283,8 @@ fn missing_segment_is_reported() {
         "{:?}",
         pages.last().unwrap().faults
     );
-    let request = StatementQuery { after: cursor, ..page_of(CASH, Direction::OldestFirst, 10) };
+    let request =
+        StatementQuery { after: cursor, ..statement_query(CASH_ACCOUNT, Direction::OldestFirst, 10) };
     let page = world.ledger.statement(&request).unwrap().unwrap();
     assert!(page.faults.len() == 1 && page.faults[0].contains("segment 0"), "{:?}", page.faults);
     assert_eq!(
@@ -288,7 +297,7 @@ fn missing_segment_is_reported() {
 /// and stores the exceptions separately.
 #[test]
 fn uncommon_counterparty_appears_on_the_statement() {
-    let mut world = without_transfers();
+    let mut world = fixture_without_transfers();
     let (shop, employer) = (2, 3);
     let pay = |id: u128| {
         let (person, friend) = (10 + id % 300, 310 + id % 50);

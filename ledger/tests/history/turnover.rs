@@ -1,6 +1,6 @@
 //! Compares turnover sums and counts with naive sums of all posted transfers.
 
-use crate::world::{CASH, SLEEPER, World, segment, world};
+use crate::world::{CASH_ACCOUNT, DORMANT_ACCOUNT, HistoryFixture, segment, world};
 use fen_ledger::{
     Account, AccountId, Amount, BusinessDate, Code, Ledger, LedgerCode, LoanCommand, Period, Split,
     Timestamp, Transfer, TransferFlags, TransferId, TurnoverQuery,
@@ -8,10 +8,10 @@ use fen_ledger::{
 use std::collections::BTreeMap;
 
 /// Count and amount of posted transfers, then of pending transfers.
-type Sums = BTreeMap<u16, [u128; 4]>;
+type TurnoverByCode = BTreeMap<u16, [u128; 4]>;
 
-fn reference_sums(world: &World, predicate: impl Fn(&Transfer) -> bool) -> Sums {
-    let mut sums = Sums::new();
+fn reference_sums(world: &HistoryFixture, predicate: impl Fn(&Transfer) -> bool) -> TurnoverByCode {
+    let mut sums = TurnoverByCode::new();
     for (transfer, _) in world.posted.iter().filter(|(transfer, _)| predicate(transfer)) {
         let index = if transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
             continue;
@@ -27,7 +27,7 @@ fn reference_sums(world: &World, predicate: impl Fn(&Transfer) -> bool) -> Sums 
     sums
 }
 
-fn request(world: &World, request: &TurnoverQuery) -> Sums {
+fn request(world: &HistoryFixture, request: &TurnoverQuery) -> TurnoverByCode {
     let found = world.ledger.turnover(request).unwrap();
     assert_eq!(found.faults, []);
     let line = |line: &fen_ledger::Turnover| {
@@ -38,7 +38,7 @@ fn request(world: &World, request: &TurnoverQuery) -> Sums {
     found.lines.iter().map(line).collect()
 }
 
-fn check(world: &World) {
+fn check(world: &HistoryFixture) {
     let all = TurnoverQuery::default();
     assert_eq!(request(world, &all), reference_sums(world, |_| true));
     for (min, max) in [(0, 65_535), (65_536, 131_071), (100, 65_700), (65_000, 270_000), (200_000, 200_010)] {
@@ -48,9 +48,9 @@ fn check(world: &World) {
         assert_eq!(request(world, &TurnoverQuery { period, ..all }), reference_sums(world, is_in_period));
         let involves_cash = |transfer: &Transfer| {
             let accounts = [transfer.debit_account_id, transfer.credit_account_id];
-            is_in_period(transfer) && accounts.contains(&AccountId::new(CASH))
+            is_in_period(transfer) && accounts.contains(&AccountId::new(CASH_ACCOUNT))
         };
-        let account_id = Some(AccountId::new(CASH));
+        let account_id = Some(AccountId::new(CASH_ACCOUNT));
         assert_eq!(
             request(world, &TurnoverQuery { account_id, period, ..all }),
             reference_sums(world, involves_cash)
@@ -58,8 +58,8 @@ fn check(world: &World) {
     }
     let has_code = |transfer: &Transfer| transfer.code.get() == 2;
     assert_eq!(request(world, &TurnoverQuery { code: Some(2), ..all }), reference_sums(world, has_code));
-    assert_eq!(request(world, &TurnoverQuery { ledger: Some(840), ..all }), Sums::new());
-    let sleeper_request = TurnoverQuery { account_id: Some(AccountId::new(SLEEPER)), ..all };
+    assert_eq!(request(world, &TurnoverQuery { ledger: Some(840), ..all }), TurnoverByCode::new());
+    let sleeper_request = TurnoverQuery { account_id: Some(AccountId::new(DORMANT_ACCOUNT)), ..all };
     assert_eq!(
         request(world, &sleeper_request).values().map(|sum| sum[0] + sum[2]).sum::<u128>(),
         20,

@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The bank's cash account, which is in half of the transfers.
-pub(crate) const CASH: u128 = 1;
+pub(crate) const CASH_ACCOUNT: u128 = 1;
 pub(crate) const ACCOUNTS: u128 = 400;
 /// An account that appears only in the first few transfers and the last one.
-pub(crate) const SLEEPER: u128 = 401;
+pub(crate) const DORMANT_ACCOUNT: u128 = 401;
 /// Four sealed chunks and one partial chunk in memory.
 pub(crate) const TRANSFERS: u128 = 4 * 65_536 + 9_000;
 const BATCH: usize = 8_000;
@@ -35,14 +35,14 @@ pub(crate) fn posting(id: u128, seed: &mut u64) -> Posting {
     let sample = u128::from(random(seed));
     let is_sleeper = id <= 20 || id == TRANSFERS;
     let debit = if is_sleeper {
-        SLEEPER
+        DORMANT_ACCOUNT
     } else if sample.is_multiple_of(2) {
-        CASH
+        CASH_ACCOUNT
     } else {
         2 + sample / 2 % (ACCOUNTS - 2)
     };
     let credit = 2 + (debit + 1 + (sample >> 32) % (ACCOUNTS - 4)) % (ACCOUNTS - 2);
-    let credit = if credit == debit { CASH } else { credit };
+    let credit = if credit == debit { CASH_ACCOUNT } else { credit };
     let amount = 1 + (sample >> 48) % 1_000;
     let flags = if id % 10 == 7 { TransferFlags::PENDING } else { TransferFlags::NONE };
     let moves = if id % 10 == 7 { [amount, 0, 0] } else { [0, 0, amount] };
@@ -78,7 +78,7 @@ fn resolution(id: u128, pending: &Transfer) -> Posting {
     Posting { transfer, moves: [0, amount, posted] }
 }
 
-pub(crate) struct World {
+pub(crate) struct HistoryFixture {
     pub(crate) disk: MemoryDisk,
     pub(crate) ledger: Ledger,
     /// The posted transfers as the ledger returns them, each with its effect on balances.
@@ -92,7 +92,7 @@ pub(crate) fn open(disk: &MemoryDisk) -> Ledger {
 }
 
 /// Creates a ledger with accounts but no transfers.
-pub(crate) fn without_transfers() -> World {
+pub(crate) fn fixture_without_transfers() -> HistoryFixture {
     let disk = MemoryDisk::new();
     let ledger = open(&disk);
     let account = |id| Account {
@@ -101,12 +101,12 @@ pub(crate) fn without_transfers() -> World {
         code: Code::new(1),
         ..Account::default()
     };
-    ledger.create_accounts(&(1..=SLEEPER).map(account).collect::<Vec<_>>()).unwrap();
-    World { disk, ledger, posted: Vec::new() }
+    ledger.create_accounts(&(1..=DORMANT_ACCOUNT).map(account).collect::<Vec<_>>()).unwrap();
+    HistoryFixture { disk, ledger, posted: Vec::new() }
 }
 
-pub(crate) fn world() -> World {
-    let mut world = without_transfers();
+pub(crate) fn world() -> HistoryFixture {
+    let mut world = fixture_without_transfers();
     let mut seed = 11;
     let mut all: Vec<Posting> = Vec::new();
     for id in 1..=TRANSFERS {
@@ -120,7 +120,7 @@ pub(crate) fn world() -> World {
     world
 }
 
-impl World {
+impl HistoryFixture {
     pub(crate) fn post(&mut self, all: &[Posting]) {
         for batch in all.chunks(BATCH) {
             let transfers: Vec<Transfer> = batch.iter().map(|posting| posting.transfer).collect();

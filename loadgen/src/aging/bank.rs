@@ -34,7 +34,7 @@ const CASH_ACCOUNT_ID: AccountId = AccountId::new(1);
 
 /// The purpose of an id.
 #[derive(Clone, Copy)]
-enum IdRole {
+enum GeneratedIdKind {
     Loan = 1,
     Disbursement = 2,
     WriteOff = 3,
@@ -66,12 +66,12 @@ impl AgingBank {
     }
 
     /// Returns the number of the first loan that is disbursed on a day.
-    fn first_loan_of(&self, day: u64) -> u64 {
+    fn first_loan_number_of_day(&self, day: u64) -> u64 {
         day * self.borrowers / MEAN_TERM_DAYS
     }
 
     /// Returns an id that ascends with the day on which it is used, unless ids are random.
-    fn id(&self, role: IdRole, day: u64, number: u64) -> u128 {
+    fn id(&self, role: GeneratedIdKind, day: u64, number: u64) -> u128 {
         let id = u128::from(day + 1) << 64 | (role as u128) << 56 | u128::from(number);
         if self.has_random_ids { u128::from(hash_of(id)) << 88 | id } else { id }
     }
@@ -131,8 +131,8 @@ impl AgingBank {
             ..Opening::default()
         };
         LoanOrder {
-            id: self.id(IdRole::Disbursement, day, number),
-            loan_id: self.id(IdRole::Loan, day, number),
+            id: self.id(GeneratedIdKind::Disbursement, day, number),
+            loan_id: self.id(GeneratedIdKind::Loan, day, number),
             effective_on: business_date_of_day(day),
             act: LoanAction::Disburse(Box::new(opening)),
         }
@@ -154,16 +154,18 @@ impl AgingBank {
     /// Runs one business day. Returns the number of operations and of loans that day-end changed.
     pub(super) fn run_day(&mut self, ledger: &Ledger) -> LoadResult<u64> {
         let day = self.day;
-        let numbers = self.first_loan_of(day)..self.first_loan_of(day + 1);
+        let numbers = self.first_loan_number_of_day(day)..self.first_loan_number_of_day(day + 1);
         let mut orders: Vec<LoanOrder> =
             numbers.clone().map(|number| self.build_disbursement(day, number)).collect();
         let mut operations = numbers.end - numbers.start;
         self.disbursed = numbers.end;
         if let Some(opened) = day.checked_sub(WRITTEN_OFF_AFTER_DAYS) {
-            let numbers = self.first_loan_of(opened)..self.first_loan_of(opened + 1);
+            let numbers = self.first_loan_number_of_day(opened)..self.first_loan_number_of_day(opened + 1);
             for number in numbers.filter(|number| number % WRITTEN_OFF_ONE_IN == 7) {
-                let (id, loan_id) =
-                    (self.id(IdRole::WriteOff, day, number), self.id(IdRole::Loan, opened, number));
+                let (id, loan_id) = (
+                    self.id(GeneratedIdKind::WriteOff, day, number),
+                    self.id(GeneratedIdKind::Loan, opened, number),
+                );
                 orders.push(LoanOrder {
                     id,
                     loan_id,
@@ -193,14 +195,14 @@ impl AgingBank {
 
     /// Checks the ledger against what was sent, and returns its portfolio.
     pub(super) fn verify(&mut self, ledger: &Ledger) -> LoadResult<Portfolio> {
-        let first_day = (0..self.day).find(|day| self.first_loan_of(day + 1) > 0).unwrap_or(0);
+        let first_day = (0..self.day).find(|day| self.first_loan_number_of_day(day + 1) > 0).unwrap_or(0);
         let first = self.build_disbursement(first_day, 0);
         let is_known = ledger.lookup_loans(&[first.loan_id])?.iter().all(Option::is_some);
         self.record_problem_unless(is_known, || "the first loan is not found".to_owned());
         self.send(ledger, &[first], LoanStatus::Exists)?;
         self.problems.extend(ledger.audit()?.faults.into_iter().take(10));
         let portfolio = ledger.portfolio()?;
-        let recent = self.disbursed - self.first_loan_of(self.day.saturating_sub(TERM_DAYS_MAX));
+        let recent = self.disbursed - self.first_loan_number_of_day(self.day.saturating_sub(TERM_DAYS_MAX));
         let is_complete = portfolio.products.first().is_some_and(|product| {
             product.open.loans + product.closed + product.given_up.loans == self.disbursed
                 && product.given_up.loans == self.written_off

@@ -1,7 +1,7 @@
 //! The results of `fen bench aging`, and the cost of a bank's loans that follows from them.
 
 use crate::charts::format_axis_label;
-use crate::cost::{AccountLoad, Usage, read_last_line};
+use crate::cost::{ExtraAccountResources, Usage, read_last_line};
 use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
 use crate::measure::{ratio_or_zero, to_f64};
@@ -73,7 +73,11 @@ impl AgingReport {
     ///
     /// # Errors
     /// Returns an error if the report is not verified or ends before the portfolio is constant.
-    pub fn account_load(&self, open_loans: f64, usage: &Usage) -> LoadResult<AccountLoad> {
+    pub fn extra_resources_per_account(
+        &self,
+        open_loans: f64,
+        usage: &Usage,
+    ) -> LoadResult<ExtraAccountResources> {
         let ([_, .., before, last], true) = (&self.years[..], self.verified) else {
             return Err(LoadError::Parameter(
                 "the aging report must be verified and cover 3 years or more".into(),
@@ -81,7 +85,7 @@ impl AgingReport {
         };
         let per_account = |total: f64| ratio_or_zero(total, to_f64(last.open_loans)) * open_loans;
         let disk_growth = to_f64(last.disk_bytes.saturating_sub(before.disk_bytes));
-        Ok(AccountLoad {
+        Ok(ExtraAccountResources {
             memory_bytes: per_account(to_f64(
                 last.resident_bytes.saturating_sub(self.resident_bytes_without_loans),
             )),
@@ -141,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn account_load_follows_from_the_last_year() {
+    fn per_account_resources_are_derived_from_the_last_simulated_year() {
         let year = |disk_bytes| AgingYear {
             open_loans: 1_000,
             resident_bytes: 1_500_000,
@@ -155,10 +159,10 @@ mod tests {
             years: vec![year(100_000), year(300_000), year(900_000)],
             ..AgingReport::default()
         };
-        let load = report.account_load(0.5, &Usage::default()).unwrap();
+        let load = report.extra_resources_per_account(0.5, &Usage::default()).unwrap();
         let figures = [load.memory_bytes, load.cpu_seconds_per_year * 1e3, load.disk_bytes_per_year];
         assert_eq!(figures.map(|figure| format!("{figure:.0}")), ["500", "6", "300"]);
         report.years.pop();
-        assert!(report.account_load(0.5, &Usage::default()).is_err());
+        assert!(report.extra_resources_per_account(0.5, &Usage::default()).is_err());
     }
 }

@@ -58,7 +58,7 @@ pub enum ChaosFault {
 
 impl ChaosFault {
     /// The faults that need only processes and files.
-    const WITHOUT_SANDBOX: [Self; 10] = [
+    const FAULTS_WITHOUT_SANDBOX: [Self; 10] = [
         Self::KillLeader,
         Self::KillFollower,
         Self::KillAll,
@@ -71,16 +71,16 @@ impl ChaosFault {
         Self::BitRot,
     ];
     /// The faults that need the sandbox's networks and disk.
-    const NEEDING_SANDBOX: [Self; 4] =
+    const FAULTS_NEEDING_SANDBOX: [Self; 4] =
         [Self::PartitionLeader, Self::DropLeaderInbound, Self::DropFollowerOutbound, Self::FullDisk];
 
     /// Returns all faults that this environment supports.
     pub(super) fn all_supported(is_sandboxed: bool) -> impl Iterator<Item = Self> {
         let clock = Some(Self::ClockAhead).filter(|_| has_faketime());
-        Self::WITHOUT_SANDBOX
+        Self::FAULTS_WITHOUT_SANDBOX
             .into_iter()
             .chain(clock)
-            .chain(Self::NEEDING_SANDBOX.into_iter().filter(move |_| is_sandboxed))
+            .chain(Self::FAULTS_NEEDING_SANDBOX.into_iter().filter(move |_| is_sandboxed))
     }
 
     /// Returns a human-readable description.
@@ -220,7 +220,7 @@ impl FaultInjector<'_> {
     fn restart_node(&mut self, index: usize, command_prefix: &[&str]) -> LoadResult<()> {
         let (shards, _replicas) = self.cluster.shard_and_replica_counts()?;
         self.processes.stop_node(index);
-        self.processes.start_node_under(index, command_prefix)?;
+        self.processes.start_node_with_wrapper(index, command_prefix)?;
         // A client is bound to the runtime on which it is created.
         let client = self.cluster.block_on(async { self.processes.client_for_node(index) })?;
         let deadline = Instant::now() + RECOVERY_TIMEOUT;
@@ -239,7 +239,7 @@ impl FaultInjector<'_> {
             // Like a supervisor, restart a node that failed to start, for example because its port was in
             // use.
             if self.processes.exit_status(index).is_some() {
-                self.processes.start_node_under(index, command_prefix)?;
+                self.processes.start_node_with_wrapper(index, command_prefix)?;
             }
             std::thread::sleep(POLL_INTERVAL);
         }
@@ -305,7 +305,7 @@ impl FaultInjector<'_> {
 
     /// Cuts the given links for a while.
     fn cut_links_temporarily(&mut self, links: &[(usize, usize)]) -> LoadResult<()> {
-        let sandbox = self.sandbox.ok_or_else(no_sandbox)?;
+        let sandbox = self.sandbox.ok_or_else(sandbox_required_error)?;
         links.iter().try_for_each(|(from, to)| sandbox.cut_link(*from, *to))?;
         self.rng.sleep_random_ms(1_000, 5_000);
         links.iter().try_for_each(|(from, to)| sandbox.restore_link(*from, *to))
@@ -313,7 +313,7 @@ impl FaultInjector<'_> {
 
     /// Fills the small disk for a while.
     fn fill_disk(&mut self) -> LoadResult<()> {
-        let sandbox = self.sandbox.ok_or_else(no_sandbox)?;
+        let sandbox = self.sandbox.ok_or_else(sandbox_required_error)?;
         sandbox.make_small_disk_full()?;
         self.rng.sleep_random_ms(1_000, 5_000);
         sandbox.restore_disk()
@@ -329,7 +329,7 @@ fn has_faketime() -> bool {
     probe.is_ok_and(|status| status.success())
 }
 
-fn no_sandbox() -> LoadError {
+fn sandbox_required_error() -> LoadError {
     LoadError::Process("this fault requires a sandbox".to_owned())
 }
 

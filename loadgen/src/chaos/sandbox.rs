@@ -17,7 +17,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// The environment variable that is set inside the sandbox.
-const SANDBOX_ENV: &str = "FEN_CHAOS_INSIDE";
+const INSIDE_SANDBOX_ENV_VAR: &str = "FEN_CHAOS_INSIDE";
 /// The client's address on the bridge. Node addresses start at [`FIRST_NODE_ADDRESS`].
 const CLIENT_ADDRESS: &str = "10.77.0.254/24";
 /// The first node's address.
@@ -29,7 +29,7 @@ const SMALL_DISK_MOUNT_POINT: &str = "/dev/shm";
 /// is consumed only as it fills.
 const SMALL_DISK_SIZE_OPTION: &str = "size=12g";
 /// Maximum attempts to fill the disk. A concurrent write can make an attempt fail.
-const FILL_ATTEMPTS_MAX: usize = 100;
+const DISK_FILL_ATTEMPTS_MAX: usize = 100;
 /// Time limit for creating a namespace, which succeeds almost immediately or not at all.
 const NAMESPACE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval at which to poll for the namespace.
@@ -57,7 +57,7 @@ pub enum SandboxError {
 /// Returns an error if namespaces are not permitted or a tool is missing.
 pub fn reexec_in_namespaces() -> Result<(), SandboxError> {
     use std::os::unix::process::CommandExt as _;
-    if std::env::var_os(SANDBOX_ENV).is_some() {
+    if std::env::var_os(INSIDE_SANDBOX_ENV_VAR).is_some() {
         return Ok(());
     }
     let mut probe = Command::new("unshare");
@@ -68,7 +68,7 @@ pub fn reexec_in_namespaces() -> Result<(), SandboxError> {
         .args(UNSHARE_ARGS)
         .arg(executable)
         .args(std::env::args_os().skip(1))
-        .env(SANDBOX_ENV, "1")
+        .env(INSIDE_SANDBOX_ENV_VAR, "1")
         .exec();
     Err(SandboxError::Exec(exec_error))
 }
@@ -216,7 +216,7 @@ impl Sandbox {
             let disk = rustix::fs::statfs(SMALL_DISK_MOUNT_POINT).map_err(fault)?;
             resize_small_disk(&format!("nr_blocks={}", disk.f_blocks - disk.f_bfree))
         };
-        (1..FILL_ATTEMPTS_MAX).find_map(|_| fill().ok()).map_or_else(fill, Ok)
+        (1..DISK_FILL_ATTEMPTS_MAX).find_map(|_| fill().ok()).map_or_else(fill, Ok)
     }
 
     /// Restores the small disk to its original size.

@@ -100,7 +100,7 @@ impl ExpectedLoanTotals {
     /// Records that end-of-day processing collected the first instalment of each of a day's loans whose
     /// account had funds.
     pub fn add_collected_instalments(&mut self, day: u64) {
-        let numbers = (day..self.borrowers.count).step_by(borrower_index(super::DUE_DAYS));
+        let numbers = (day..self.borrowers.count).step_by(borrower_index(super::DISBURSEMENT_SPREAD_DAYS));
         for number in numbers {
             let ExpectedBalances { debits, credits } = self.sums[borrower_index(number)];
             if credits > debits {

@@ -1,6 +1,6 @@
 //! Command streams for borrowers: loan commands, and transfers for earning income and spending the loan.
 
-use super::{Borrowers, DEPOSIT_ACCOUNT_CODE, DUE_DAYS, PRODUCT_ID, interest_rate};
+use super::{Borrowers, DEPOSIT_ACCOUNT_CODE, DISBURSEMENT_SPREAD_DAYS, PRODUCT_ID, interest_rate};
 use crate::error::{LoadError, LoadResult};
 use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::workload::{CNY_LEDGER, WorkloadRng, account_id};
@@ -17,7 +17,7 @@ const SALARY_AMOUNT: u64 = 500_000;
 
 /// Maximum amount of a purchase, in fen. Ten times this is less than what remains of the smallest loan after
 /// its first instalment, so a borrower who shops always has funds on the due date.
-const PURCHASE_MAX: u64 = 5_000;
+const PURCHASE_AMOUNT_MAX: u64 = 5_000;
 
 /// An action performed by borrowers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -83,7 +83,7 @@ impl BorrowerRange {
 
     /// Selects the borrowers whose first loan is disbursed on the given zero-based day of March.
     pub const fn disbursed_on_day(borrowers: &Borrowers, day: u64) -> Self {
-        Self { first: day, step: DUE_DAYS, count: borrowers.count_on_day(day) }
+        Self { first: day, step: DISBURSEMENT_SPREAD_DAYS, count: borrowers.loans_disbursed_on_day(day) }
     }
 }
 
@@ -156,7 +156,7 @@ impl BorrowerCommands {
             BorrowerAction::Shop => {
                 let mut random = self.borrower_rng(number);
                 random.next_u64();
-                1 + random.next_below(PURCHASE_MAX)
+                1 + random.next_below(PURCHASE_AMOUNT_MAX)
             }
             BorrowerAction::Disburse { round } => {
                 self.borrowers.loan_terms_for_round(number, round).principal

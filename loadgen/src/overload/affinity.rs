@@ -6,14 +6,14 @@
 use std::process::{Command, Stdio};
 
 /// The generator gets one of this many CPUs, and at least one.
-const CPUS_PER_GENERATOR_CPU: usize = 4;
+const LOAD_GENERATOR_CPU_ONE_IN: usize = 4;
 
 /// Restricts this process to the generator's CPUs until it is dropped.
-pub(super) struct SeparateCpus {
+pub(super) struct CpuAffinityGuard {
     all: Vec<u32>,
 }
 
-impl SeparateCpus {
+impl CpuAffinityGuard {
     /// Divides this process's CPUs between itself and the node processes. Returns `None` if that is not possible.
     pub(super) fn assign(nodes: &[u32]) -> Option<Self> {
         let status = std::fs::read_to_string("/proc/self/status").ok()?;
@@ -22,14 +22,15 @@ impl SeparateCpus {
             return None;
         }
         let separate = Self { all };
-        let (generator, others) = separate.all.split_at((separate.all.len() / CPUS_PER_GENERATOR_CPU).max(1));
+        let (generator, others) =
+            separate.all.split_at((separate.all.len() / LOAD_GENERATOR_CPU_ONE_IN).max(1));
         let is_assigned =
             pin_to_cpus(std::process::id(), generator) && nodes.iter().all(|node| pin_to_cpus(*node, others));
         is_assigned.then_some(separate)
     }
 }
 
-impl Drop for SeparateCpus {
+impl Drop for CpuAffinityGuard {
     fn drop(&mut self) {
         pin_to_cpus(std::process::id(), &self.all);
     }

@@ -14,12 +14,14 @@
 //! nothing, so day-end collects nothing from them. It collects in full from all others. As in every scenario,
 //! verification sums all responses again.
 
-use super::kill::{self, ResponseTracker};
-use super::lending::{ClosedDay, CpuMeter, LendingRun, LendingTally, add_series, summarize_day_ends};
+use super::kill::{self, ResponseGapTracker};
+use super::lending::{
+    CpuMeter, DayEndStats, ExpectedLendingState, LendingRun, add_time_series_to_report, summarize_day_ends,
+};
 use crate::deployment::Deployment;
 use crate::error::{LoadError, LoadResult};
-use crate::loans::{BorrowerAction, BorrowerCommands, BorrowerRange, DUE_DAYS};
-use crate::plan::MIGRANT_POPULATION;
+use crate::loans::{BorrowerAction, BorrowerCommands, BorrowerRange, DISBURSEMENT_SPREAD_DAYS};
+use crate::plan::SHENZHEN_MIGRANT_POPULATION;
 use crate::report::{Phase, RunReport, rate_per_second};
 use crate::timing::ResponseTimings;
 use std::time::{Duration, Instant};
@@ -28,10 +30,10 @@ use std::time::{Duration, Instant};
 const LOANS_PER_DAY: u64 = 900_000;
 
 /// Background customer payments per second.
-const BACKGROUND_RATE: u64 = 200;
+const BACKGROUND_TRANSFERS_PER_SECOND: u64 = 200;
 
 /// A small city makes one background payment per second for this many borrowers.
-const BORROWERS_PER_PAYMENT: u64 = 15;
+const BORROWERS_PER_BACKGROUND_TPS: u64 = 15;
 
 /// Days in April.
 const DAYS_IN_APRIL: u64 = 30;
@@ -43,7 +45,7 @@ const SALARY_DAY: u64 = 10;
 const SHOPPING_DAY: u64 = 18;
 
 /// On other evenings, one in this many borrowers shops.
-const SHOPS_ONE_IN: u64 = 4;
+const DAILY_SHOPPER_ONE_IN: u64 = 4;
 
 /// Accumulated statistics for one recurring kind of operation.
 #[derive(Clone, Default)]
@@ -71,24 +73,24 @@ impl PhaseStats {
 }
 
 /// The state of a month in progress.
-struct MonthRun<'a> {
+struct CityMonthSimulation<'a> {
     lending: &'a LendingRun<'a>,
     salaries: PhaseStats,
     loans: PhaseStats,
     evenings: PhaseStats,
     saturday: PhaseStats,
-    closed: Vec<ClosedDay>,
+    closed: Vec<DayEndStats>,
     gap_ms: Option<f64>,
 }
 
 /// Runs the month.
 pub(super) fn run_month(
     lending: &LendingRun<'_>,
-    tally: &mut LendingTally,
+    tally: &mut ExpectedLendingState,
     report: &mut RunReport,
 ) -> LoadResult<()> {
-    lending.run_march(tally, report)?;
-    let mut month = MonthRun {
+    lending.simulate_march_disbursements(tally, report)?;
+    let mut month = CityMonthSimulation {
         lending,
         salaries: PhaseStats::new("salaries"),
         loans: PhaseStats::new("further loans"),
@@ -99,7 +101,8 @@ pub(super) fn run_month(
     };
     lending.progress.step("days in April", DAYS_IN_APRIL);
     let (meter, started) = (CpuMeter::start(lending.site), Instant::now());
-    let background_rate = (lending.plan.loans / BORROWERS_PER_PAYMENT).clamp(1, BACKGROUND_RATE);
+    let background_rate =
+        (lending.plan.loans / BORROWERS_PER_BACKGROUND_TPS).clamp(1, BACKGROUND_TRANSFERS_PER_SECOND);
     let ((), background) = lending.with_background_transfers(background_rate, tally, |tally| {
         (1..=DAYS_IN_APRIL).try_for_each(|april_day| {
             month.run_day(april_day, tally)?;
@@ -110,21 +113,21 @@ pub(super) fn run_month(
     let elapsed = started.elapsed();
     (report.cpu_seconds, report.cpu_client_seconds) =
         meter.total_and_client_seconds(lending.site, &background);
-    tally.record_collections(DAYS_IN_APRIL);
+    tally.record_collected_instalments(DAYS_IN_APRIL);
     let usage = lending.site.resource_usage();
     (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
     month.fill_report(report, elapsed);
     report.gap_ms = month.gap_ms;
     report.latency_ms = Some(background.timing.latency_percentiles());
     report.refused = background.outcomes.counts_by_status();
-    add_series(report, &background.timing);
+    add_time_series_to_report(report, &background.timing);
     Ok(())
 }
 
-impl MonthRun<'_> {
-    fn run_day(&mut self, april_day: u64, tally: &mut LendingTally) -> LoadResult<()> {
+impl CityMonthSimulation<'_> {
+    fn run_day(&mut self, april_day: u64, tally: &mut ExpectedLendingState) -> LoadResult<()> {
         let lending = self.lending;
-        let today = DUE_DAYS + april_day;
+        let today = DISBURSEMENT_SPREAD_DAYS + april_day;
         let all_borrowers = BorrowerRange::all(&lending.borrowers);
         if april_day == SALARY_DAY {
             self.pay_salaries(&lending.build_commands(BorrowerAction::Earn, today, all_borrowers), tally)?;
@@ -133,9 +136,9 @@ impl MonthRun<'_> {
         let (stats, shoppers) = if april_day == SHOPPING_DAY {
             (&mut self.saturday, all_borrowers)
         } else {
-            let first = april_day % SHOPS_ONE_IN;
-            let count = (lending.plan.loans + SHOPS_ONE_IN - 1 - first) / SHOPS_ONE_IN;
-            (&mut self.evenings, BorrowerRange { first, step: SHOPS_ONE_IN, count })
+            let first = april_day % DAILY_SHOPPER_ONE_IN;
+            let count = (lending.plan.loans + DAILY_SHOPPER_ONE_IN - 1 - first) / DAILY_SHOPPER_ONE_IN;
+            (&mut self.evenings, BorrowerRange { first, step: DAILY_SHOPPER_ONE_IN, count })
         };
         send(lending, &lending.build_commands(BorrowerAction::Shop, today, shoppers), tally, stats)?;
         self.closed.push(lending.close(today)?);
@@ -143,17 +146,20 @@ impl MonthRun<'_> {
     }
 
     /// Disburses additional loans to the next borrowers, in round-robin order.
-    fn disburse_daily_loans(&mut self, april_day: u64, tally: &mut LendingTally) -> LoadResult<()> {
+    fn disburse_daily_loans(&mut self, april_day: u64, tally: &mut ExpectedLendingState) -> LoadResult<()> {
         let lending = self.lending;
         let borrower_count = lending.plan.loans;
-        let loans_per_day = borrower_count * LOANS_PER_DAY / MIGRANT_POPULATION;
+        let loans_per_day = borrower_count * LOANS_PER_DAY / SHENZHEN_MIGRANT_POPULATION;
         let (mut from, until) = ((april_day - 1) * loans_per_day, april_day * loans_per_day);
         while from < until {
             let (round, first) = (from / borrower_count, from % borrower_count);
             let count = (borrower_count - first).min(until - from);
             let action = BorrowerAction::Disburse { round: round + 1 };
-            let orders =
-                lending.build_commands(action, DUE_DAYS + april_day, BorrowerRange { first, step: 1, count });
+            let orders = lending.build_commands(
+                action,
+                DISBURSEMENT_SPREAD_DAYS + april_day,
+                BorrowerRange { first, step: 1, count },
+            );
             send(lending, &orders, tally, &mut self.loans)?;
             from += count;
         }
@@ -161,12 +167,16 @@ impl MonthRun<'_> {
     }
 
     /// Pays salaries. On a multi-node cluster, kills the leader halfway through.
-    fn pay_salaries(&mut self, orders: &BorrowerCommands, tally: &mut LendingTally) -> LoadResult<()> {
+    fn pay_salaries(
+        &mut self,
+        orders: &BorrowerCommands,
+        tally: &mut ExpectedLendingState,
+    ) -> LoadResult<()> {
         let lending = self.lending;
         let Deployment::Nodes { processes, cluster, .. } = lending.site else {
             return send(lending, orders, tally, &mut self.salaries);
         };
-        let (pace, halfway) = ResponseTracker::new(orders.range.count / 2, &crate::NoProgress);
+        let (pace, halfway) = ResponseGapTracker::new(orders.range.count / 2, &crate::NoProgress);
         let pace = &pace;
         let result = std::thread::scope(|scope| {
             let killer = scope.spawn(move || {
@@ -211,7 +221,7 @@ impl MonthRun<'_> {
 fn send(
     lending: &LendingRun<'_>,
     orders: &BorrowerCommands,
-    tally: &mut LendingTally,
+    tally: &mut ExpectedLendingState,
     stats: &mut PhaseStats,
 ) -> LoadResult<()> {
     add_to_phase_stats(stats, &lending.send(orders, tally, &crate::NoProgress)?);

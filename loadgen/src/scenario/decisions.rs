@@ -7,11 +7,11 @@
 use super::{BenchmarkPlan, finalize_report, measure_disk};
 use crate::decisions::ApplicationGenerator;
 use crate::deployment::{Deployment, RunHost};
-use crate::drive::{open_accounts, scheduled_offset};
+use crate::drive::{open_accounts, scheduled_send_offset};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{process_cpu, thread_cpu};
 use crate::report::{RunReport, rate_per_second};
-use crate::scenario::lending::{add_series, close_days};
+use crate::scenario::lending::{add_time_series_to_report, close_days};
 use crate::timing::ResponseTimings;
 use crate::{NoProgress, ProgressWatch};
 use fen_book::agreement::status::AgreementStatus;
@@ -30,7 +30,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 /// Maximum number of warm-up cases before timing starts.
-const WARM_UP_MAX: u64 = 2_000;
+const WARM_UP_APPLICATIONS_MAX: u64 = 2_000;
 
 /// The results received by one or more clients.
 #[derive(Default)]
@@ -98,7 +98,7 @@ impl DecisionDriver<'_> {
             let line = self.applicants.application_json_line(case);
             let mut sent_at = Instant::now();
             if let Some(rate) = self.plan.rate {
-                let due = self.start + scheduled_offset(case - self.cases.start, rate);
+                let due = self.start + scheduled_send_offset(case - self.cases.start, rate);
                 std::thread::sleep(due.saturating_duration_since(sent_at));
                 sent_at = due;
             }
@@ -144,7 +144,7 @@ pub(super) fn run(
     let mut report = site.initial_report(plan)?;
     report.rss_empty_bytes = site.resource_usage().resident;
     open_accounts(site.target(), &plan.workload(), progress)?;
-    open_lending(&site)?;
+    set_up_loan_product(&site)?;
     let applicants = ApplicationGenerator::new(plan.seed, plan.account_number_offset(), plan.accounts);
     let decider = applicants.build_decider().map_err(|error| LoadError::Process(error.to_string()))?;
     let recorder = DecisionRecorder {
@@ -160,7 +160,7 @@ pub(super) fn run(
         results.map(|results| (results, start.elapsed()))
     };
 
-    let first = (plan.transfers / 10).min(WARM_UP_MAX);
+    let first = (plan.transfers / 10).min(WARM_UP_APPLICATIONS_MAX);
     let (warm_up, _) = drive(0..first, &NoProgress)?;
     progress.step(plan.scenario.name(), plan.transfers);
     let (before, client_before) = (site.resource_usage(), process_cpu());
@@ -168,7 +168,7 @@ pub(super) fn run(
     let usage = site.resource_usage();
     report.cpu_seconds = usage.cpu.saturating_sub(before.cpu).as_secs_f64();
     report.cpu_client_seconds = results.client_cpu.as_secs_f64();
-    if site.has_separate_client() {
+    if site.is_client_a_separate_process() {
         report.cpu_client_seconds = process_cpu().saturating_sub(client_before).as_secs_f64();
         report.cpu_seconds += report.cpu_client_seconds;
     }
@@ -179,7 +179,7 @@ pub(super) fn run(
     report.per_second = rate_per_second(report.done, elapsed);
     report.latency_ms = Some(results.timing.latency_percentiles());
     report.refused.clone_from(&results.rejected);
-    add_series(&mut report, &results.timing);
+    add_time_series_to_report(&mut report, &results.timing);
 
     progress.step("check", 1);
     let all = warm_up.disbursed.iter().chain(&results.disbursed);
@@ -197,7 +197,7 @@ fn case_count(cases: &[u64]) -> u64 {
 }
 
 /// Creates the product and sets the first business date.
-fn open_lending(site: &Deployment) -> LoadResult<()> {
+fn set_up_loan_product(site: &Deployment) -> LoadResult<()> {
     let put = LoanCommand::PutProduct(Box::new(ApplicationGenerator::loan_product()));
     let LoanReply::Product(outcome) = site.target().loan(&put)? else {
         return Err(LoadError::Process("unexpected response to a product command".to_owned()));
@@ -218,7 +218,7 @@ mod tests {
     use crate::scenario::Scenario;
 
     #[test]
-    fn a_small_run_is_verified() {
+    fn small_credit_decision_benchmark_passes_verification() {
         let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
         let data = Some(data_dir.path().to_owned());
         let plan = BenchmarkPlan {

@@ -15,8 +15,8 @@ use crate::deployment::{Deployment, RunHost};
 use crate::drive::{DriveResult, LoadConfig, drive_load, open_account_batches, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{BorrowerAction, Borrowers, ExpectedLoanTotals, PRODUCT_ID, day_from_march_offset};
-use crate::measure::{process_cpu, read_resident_memory, reset_peak};
-use crate::payment_file::{FileResult, FileSubmission, process_error};
+use crate::measure::{process_cpu, read_resident_memory, reset_peak_resident_memory};
+use crate::payment_file::{FileResult, FileSubmission, payment_file_run_error};
 pub use crate::plan::FileKind;
 use crate::report::{FileRun, RunReport, rate_per_second};
 use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
@@ -40,10 +40,10 @@ const FILE_DISBURSEMENT_DAY: u64 = 14;
 const FIRST_DUE_DAY: u64 = FILE_DISBURSEMENT_DAY + 31;
 
 /// Size of the file that runs alongside online traffic, as a percentage of the timed file.
-const CONCURRENT_FILE_PERCENT: u64 = 25;
+const CONCURRENT_FILE_SIZE_PERCENT: u64 = 25;
 
 /// Default rate of single transfers per second.
-const ONLINE_RATE: u64 = 1_000;
+const ONLINE_TRANSFERS_PER_SECOND: u64 = 1_000;
 
 /// Default duration for which single transfers run alone.
 const BASELINE_DURATION: Duration = Duration::from_secs(5);
@@ -65,7 +65,7 @@ impl FileKind {
         }
     }
 
-    fn rules_text(self) -> String {
+    fn payment_file_rules_text(self) -> String {
         let action = match self.borrower_action() {
             BorrowerAction::Disburse { .. } => "disburse",
             BorrowerAction::Repay | BorrowerAction::Spend | BorrowerAction::Earn | BorrowerAction::Shop => {
@@ -106,7 +106,7 @@ pub(super) fn run(
     }
     let site = Deployment::open(plan, host)?;
     let mut report = site.initial_report(plan)?;
-    let extra = (plan.loans * CONCURRENT_FILE_PERCENT).div_ceil(100);
+    let extra = (plan.loans * CONCURRENT_FILE_SIZE_PERCENT).div_ceil(100);
     let count = plan.loans + extra;
     let borrowers =
         Borrowers { seed: plan.seed, base: plan.account_number_offset(), count, auto_debit: false };
@@ -174,14 +174,14 @@ impl FileBench<'_> {
         let baseline = drive_load(self.site.target(), &baseline_load, &NoProgress)?;
 
         reporter.step("file", plan.loans);
-        reset_peak();
+        reset_peak_resident_memory();
         let (client_memory_before, nodes_before, cpu_before) =
             (read_resident_memory().current, self.site.resource_usage(), process_cpu());
         let timed_result = self.process_at_low_priority(&timed)?;
         let (client_memory, usage) = (read_resident_memory(), self.site.resource_usage());
         report.cpu_seconds = usage.cpu.saturating_sub(nodes_before.cpu).as_secs_f64();
         (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
-        if self.site.has_separate_client() {
+        if self.site.is_client_a_separate_process() {
             report.cpu_client_seconds = process_cpu().saturating_sub(cpu_before).as_secs_f64();
             report.cpu_seconds += report.cpu_client_seconds;
             report.rss_bytes += client_memory.current;
@@ -254,7 +254,7 @@ impl FileBench<'_> {
         while self
             .books
             .business_date()
-            .map_err(|error| process_error(&error))?
+            .map_err(|error| payment_file_run_error(&error))?
             .is_none_or(|date| date <= through)
         {
             self.site.target().loan(&LoanCommand::DayEnd { through, loans_max: 0 })?;
@@ -270,7 +270,7 @@ impl FileBench<'_> {
             first,
             end: u64::MAX,
             stride: 1,
-            rate: Some(self.plan.rate.unwrap_or(ONLINE_RATE)),
+            rate: Some(self.plan.rate.unwrap_or(ONLINE_TRANSFERS_PER_SECOND)),
             duration_max: None,
             stop,
             reads: false,
@@ -313,7 +313,7 @@ impl FileBench<'_> {
 
     fn process_file(&self, generated: &GeneratedFile) -> LoadResult<FileResult> {
         let GeneratedFile { kind, name, path, on, .. } = generated;
-        let (rules, store) = (&kind.rules_text(), &self.directory.join("file-store"));
+        let (rules, store) = (&kind.payment_file_rules_text(), &self.directory.join("file-store"));
         let file = FileSubmission { path, name, rules, today: day_from_march_offset(*on), store };
         file.process_file(self.books, &|count| self.reporter.done(count))
     }
@@ -329,7 +329,7 @@ fn file_error(path: &Path, error: io::Error) -> LoadError {
 }
 
 /// One borrower's item in a file.
-struct BorrowerLine {
+struct PaymentFileItem {
     number: u64,
     account: String,
     loan: String,
@@ -338,11 +338,11 @@ struct BorrowerLine {
     daily_rate: u64,
 }
 
-fn borrower_line(borrowers: Borrowers, action: BorrowerAction, number: u64) -> BorrowerLine {
+fn payment_file_item(borrowers: Borrowers, action: BorrowerAction, number: u64) -> PaymentFileItem {
     let terms = borrowers.first_loan_terms(number);
     let amount =
         if action == BorrowerAction::Repay { terms.first_instalment().total() } else { terms.principal };
-    BorrowerLine {
+    PaymentFileItem {
         number,
         account: format_id(borrowers.account_id(number).get()),
         loan: format_id(borrowers.loan_id(number, 0)),
@@ -361,23 +361,23 @@ fn write_file(
 ) -> io::Result<u64> {
     let mut out = BufWriter::with_capacity(1 << 20, File::create(path)?);
     let lines = |numbers: Range<u64>| {
-        numbers.map(move |number| borrower_line(borrowers, kind.borrower_action(), number))
+        numbers.map(move |number| payment_file_item(borrowers, kind.borrower_action(), number))
     };
     match kind {
         FileKind::Csv => {
             writeln!(out, "id,credit_account,loan_id,amount,periods,daily_rate")?;
-            for BorrowerLine { number, account, loan, amount, periods, daily_rate } in lines(numbers) {
+            for PaymentFileItem { number, account, loan, amount, periods, daily_rate } in lines(numbers) {
                 writeln!(out, "P-{number},{account},{loan},{amount},{periods},0.0{daily_rate}")?;
             }
         }
         FileKind::Collection => {
             writeln!(out, "id,debit_account,loan_id,amount")?;
-            for BorrowerLine { number, account, loan, amount, .. } in lines(numbers) {
+            for PaymentFileItem { number, account, loan, amount, .. } in lines(numbers) {
                 writeln!(out, "C-{number},{account},{loan},{amount}")?;
             }
         }
         FileKind::CreditTransfer | FileKind::DirectDebit => {
-            write_pain_message(&mut out, kind, lines, numbers, on)?;
+            write_iso20022_pain_message(&mut out, kind, lines, numbers, on)?;
         }
     }
     let file = out.into_inner().map_err(io::IntoInnerError::into_error)?;
@@ -385,7 +385,7 @@ fn write_file(
     Ok(file.metadata()?.len())
 }
 
-fn write_pain_message<I: Iterator<Item = BorrowerLine>>(
+fn write_iso20022_pain_message<I: Iterator<Item = PaymentFileItem>>(
     out: &mut impl Write,
     kind: FileKind,
     lines: impl Fn(Range<u64>) -> I,
@@ -420,7 +420,7 @@ fn write_pain_message<I: Iterator<Item = BorrowerLine>>(
              <DbtrAcct><Id><Othr><Id>9</Id></Othr></Id></DbtrAcct><DbtrAgt>{agent}</DbtrAgt>"
         )?;
     }
-    for BorrowerLine { number, account, loan, amount, periods, daily_rate } in lines(numbers) {
+    for PaymentFileItem { number, account, loan, amount, periods, daily_rate } in lines(numbers) {
         let account = format!("<Id><Othr><Id>{account}</Id></Othr></Id>");
         if is_debit {
             writeln!(
@@ -449,7 +449,7 @@ mod tests {
     use crate::scenario::Scenario;
 
     #[test]
-    fn small_files_of_every_kind_are_verified() {
+    fn small_payment_files_of_every_kind_pass_verification() {
         for file in [FileKind::Csv, FileKind::CreditTransfer, FileKind::Collection, FileKind::DirectDebit] {
             let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
             let data = Some(data_dir.path().to_owned());

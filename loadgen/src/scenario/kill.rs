@@ -18,10 +18,10 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 
 /// The first shard's group; group 0 is the cluster directory.
-const FIRST_SHARD: u32 = 1;
+const FIRST_SHARD_GROUP: u32 = 1;
 
 /// Tracks the gaps between responses, and signals when enough have arrived.
-pub(super) struct ResponseTracker<'a> {
+pub(super) struct ResponseGapTracker<'a> {
     progress: &'a dyn ProgressWatch,
     start: Instant,
     /// The time of the last response, in microseconds since the start.
@@ -33,7 +33,7 @@ pub(super) struct ResponseTracker<'a> {
     reached: Mutex<Option<Sender<()>>>,
 }
 
-impl<'a> ResponseTracker<'a> {
+impl<'a> ResponseGapTracker<'a> {
     /// Creates a tracker whose receiver is signalled once `half` items are done.
     pub(super) fn new(half: u64, progress: &'a dyn ProgressWatch) -> (Self, Receiver<()>) {
         let (reached, receiver) = channel();
@@ -54,7 +54,7 @@ impl<'a> ResponseTracker<'a> {
     }
 
     /// Starts measuring gaps from now on.
-    pub(super) fn reset_gap(&self) {
+    pub(super) fn reset_longest_response_gap(&self) {
         self.longest_gap_us.store(0, Ordering::Relaxed);
     }
 
@@ -72,7 +72,7 @@ impl<'a> ResponseTracker<'a> {
     }
 }
 
-impl ProgressWatch for ResponseTracker<'_> {
+impl ProgressWatch for ResponseGapTracker<'_> {
     fn step(&self, name: &'static str, total: u64) {
         self.progress.step(name, total);
     }
@@ -100,7 +100,7 @@ pub(super) fn kill_mid_load(
     report: &mut RunReport,
     progress: &dyn ProgressWatch,
 ) -> LoadResult<DriveResult> {
-    let (tracker, halfway) = ResponseTracker::new(plan.transfers / 2, progress);
+    let (tracker, halfway) = ResponseGapTracker::new(plan.transfers / 2, progress);
     let result = std::thread::scope(|scope| {
         let driver = scope.spawn(|| {
             let result = drive_load(cluster, load, &tracker);
@@ -129,10 +129,10 @@ fn kill_leader_or_all_nodes(
     plan: &BenchmarkPlan,
     processes: &mut LocalCluster,
     cluster: &ClusterTarget,
-    tracker: &ResponseTracker<'_>,
+    tracker: &ResponseGapTracker<'_>,
 ) -> LoadResult<()> {
     if plan.scenario == Scenario::Restart {
-        tracker.reset_gap();
+        tracker.reset_longest_response_gap();
         (0..processes.node_count()).for_each(|index| processes.kill_node(index));
         return (0..processes.node_count()).try_for_each(|index| Ok(processes.start_node(index)?));
     }
@@ -143,13 +143,13 @@ fn kill_leader_or_all_nodes(
 pub(super) fn kill_leader(
     processes: &mut LocalCluster,
     cluster: &ClusterTarget,
-    tracker: &ResponseTracker<'_>,
+    tracker: &ResponseGapTracker<'_>,
 ) -> LoadResult<usize> {
-    let leader = cluster.wait_for_leader(FIRST_SHARD)?;
+    let leader = cluster.wait_for_leader(FIRST_SHARD_GROUP)?;
     let index = (0..processes.node_count()).find(|index| processes.node_details(*index).0 == leader);
     let index = index
         .ok_or_else(|| LoadError::Process(format!("leader node {leader} was not started by this run")))?;
-    tracker.reset_gap();
+    tracker.reset_longest_response_gap();
     processes.kill_node(index);
     Ok(index)
 }

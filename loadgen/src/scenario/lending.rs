@@ -8,13 +8,13 @@
 
 pub(crate) mod runner;
 
-use super::{BenchmarkPlan, events_max};
+use super::{BenchmarkPlan, events_per_batch_max};
 use crate::check;
 use crate::deployment::Deployment;
 use crate::drive::{DriveResult, LoadConfig, drive_load, open_account_batches, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{
-    BorrowerAction, BorrowerCommands, BorrowerRange, Borrowers, DUE_DAYS, ExpectedLoanTotals,
+    BorrowerAction, BorrowerCommands, BorrowerRange, Borrowers, DISBURSEMENT_SPREAD_DAYS, ExpectedLoanTotals,
     day_from_march_offset,
 };
 use crate::measure::{process_cpu, ratio_or_zero, to_f64};
@@ -34,10 +34,10 @@ use std::time::{Duration, Instant};
 const DISBURSEMENT_DAY: u64 = 14;
 
 /// Number of April days whose day-end is timed.
-const MEASURED_DAYS: u64 = 15;
+const TIMED_DAY_END_COUNT: u64 = 15;
 
 /// Background customer transfers per second during day-end.
-pub(super) const BACKGROUND_RATE: u64 = 1_000;
+pub(super) const BACKGROUND_TRANSFERS_PER_SECOND: u64 = 1_000;
 
 /// Number of accounts used by background transfers. The same number of employer and shop accounts follows
 /// them.
@@ -52,7 +52,7 @@ pub(super) struct LendingRun<'a> {
 }
 
 /// The expected state, accumulated from the responses.
-pub(super) struct LendingTally {
+pub(super) struct ExpectedLendingState {
     borrowers: ExpectedLoanTotals,
     /// The expected state of the background customer transfers.
     customers: check::ExpectedLedger,
@@ -102,7 +102,7 @@ impl LendingRun<'_> {
         on: u64,
         selection: BorrowerRange,
     ) -> BorrowerCommands {
-        let batch = if action.is_loan_command() { self.plan.batch } else { events_max() };
+        let batch = if action.is_loan_command() { self.plan.batch } else { events_per_batch_max() };
         let others = (self.plan.account_number_offset() + CUSTOMER_COUNT, CUSTOMER_COUNT);
         BorrowerCommands {
             borrowers: self.borrowers,
@@ -118,7 +118,7 @@ impl LendingRun<'_> {
     pub(super) fn send(
         &self,
         commands: &BorrowerCommands,
-        tally: &mut LendingTally,
+        tally: &mut ExpectedLendingState,
         progress: &dyn ProgressWatch,
     ) -> LoadResult<DriveResult> {
         let load = LoadConfig {
@@ -139,7 +139,7 @@ impl LendingRun<'_> {
     }
 
     /// Closes business days up to and including `through`, given in days since 1 March.
-    pub(super) fn close(&self, through: u64) -> LoadResult<ClosedDay> {
+    pub(super) fn close(&self, through: u64) -> LoadResult<DayEndStats> {
         close_days(self.site.target(), business_date(through))
     }
 
@@ -147,8 +147,8 @@ impl LendingRun<'_> {
     pub(super) fn with_background_transfers<T>(
         &self,
         rate: u64,
-        tally: &mut LendingTally,
-        work: impl FnOnce(&mut LendingTally) -> LoadResult<T>,
+        tally: &mut ExpectedLendingState,
+        work: impl FnOnce(&mut ExpectedLendingState) -> LoadResult<T>,
     ) -> LoadResult<(T, DriveResult)> {
         let (stream, first) = (tally.customers.workload(), tally.next);
         let (output, background) =
@@ -162,11 +162,15 @@ impl LendingRun<'_> {
 
     /// Disburses every borrower's first loan over the course of March, has the insolvent borrowers spend it,
     /// and closes March.
-    pub(super) fn run_march(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
+    pub(super) fn simulate_march_disbursements(
+        &self,
+        tally: &mut ExpectedLendingState,
+        report: &mut RunReport,
+    ) -> LoadResult<()> {
         let before = self.site.resource_usage().resident;
         self.progress.step("disburse", self.plan.loans);
-        for march_day in 0..DUE_DAYS {
-            self.begin_day(march_day)?;
+        for march_day in 0..DISBURSEMENT_SPREAD_DAYS {
+            self.advance_to_business_date(march_day)?;
             let selection = BorrowerRange::disbursed_on_day(&self.borrowers, march_day);
             let disbursements = self.send(
                 &self.build_commands(BorrowerAction::Disburse { round: 0 }, march_day, selection),
@@ -176,13 +180,17 @@ impl LendingRun<'_> {
             report.warm_up += disbursements.created;
             self.send(&self.build_commands(BorrowerAction::Spend, march_day, selection), tally, &NoProgress)?;
         }
-        self.close(DUE_DAYS)?;
+        self.close(DISBURSEMENT_SPREAD_DAYS)?;
         self.measure_memory(report, before);
         Ok(())
     }
 
-    fn measure_disbursements(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
-        self.begin_day(DISBURSEMENT_DAY)?;
+    fn measure_disbursements(
+        &self,
+        tally: &mut ExpectedLendingState,
+        report: &mut RunReport,
+    ) -> LoadResult<()> {
+        self.advance_to_business_date(DISBURSEMENT_DAY)?;
         let before = self.site.resource_usage().resident;
         self.progress.step("disburse", self.plan.loans);
         let meter = CpuMeter::start(self.site);
@@ -197,8 +205,8 @@ impl LendingRun<'_> {
         Ok(())
     }
 
-    fn measure_repayments(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
-        self.begin_day(DISBURSEMENT_DAY)?;
+    fn measure_repayments(&self, tally: &mut ExpectedLendingState, report: &mut RunReport) -> LoadResult<()> {
+        self.advance_to_business_date(DISBURSEMENT_DAY)?;
         let before = self.site.resource_usage().resident;
         self.progress.step("disburse", self.plan.loans);
         let all = BorrowerRange::all(&self.borrowers);
@@ -218,8 +226,12 @@ impl LendingRun<'_> {
 
     /// Disburses all loans on one day, has the insolvent borrowers spend them, and advances to the eve of
     /// their due date.
-    fn disburse_for_one_due_date(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
-        self.begin_day(DISBURSEMENT_DAY)?;
+    fn disburse_for_one_due_date(
+        &self,
+        tally: &mut ExpectedLendingState,
+        report: &mut RunReport,
+    ) -> LoadResult<()> {
+        self.advance_to_business_date(DISBURSEMENT_DAY)?;
         let before = self.site.resource_usage().resident;
         self.progress.step("disburse", self.plan.loans);
         let commands =
@@ -227,44 +239,45 @@ impl LendingRun<'_> {
         report.warm_up =
             self.send(&commands(BorrowerAction::Disburse { round: 0 }), tally, self.progress)?.created;
         self.send(&commands(BorrowerAction::Spend), tally, &NoProgress)?;
-        self.close(DISBURSEMENT_DAY + DUE_DAYS - 1)?;
+        self.close(DISBURSEMENT_DAY + DISBURSEMENT_SPREAD_DAYS - 1)?;
         self.measure_memory(report, before);
         Ok(())
     }
 
-    fn close_days(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
+    fn close_days(&self, tally: &mut ExpectedLendingState, report: &mut RunReport) -> LoadResult<()> {
         // The April days to close, and the number of March days whose loans are then collected.
         let (days, collected_days) = if self.plan.all_due {
             self.disburse_for_one_due_date(tally, report)?;
             // One day-end makes the instalments due, and the next collects them.
-            (DISBURSEMENT_DAY..=DISBURSEMENT_DAY + 1, DUE_DAYS)
+            (DISBURSEMENT_DAY..=DISBURSEMENT_DAY + 1, DISBURSEMENT_SPREAD_DAYS)
         } else {
-            self.run_march(tally, report)?;
-            (1..=MEASURED_DAYS, MEASURED_DAYS)
+            self.simulate_march_disbursements(tally, report)?;
+            (1..=TIMED_DAY_END_COUNT, TIMED_DAY_END_COUNT)
         };
         self.progress.step("day-ends", days.end() + 1 - days.start());
         let meter = CpuMeter::start(self.site);
-        let (closed, background) = self.with_background_transfers(BACKGROUND_RATE, tally, |_| {
-            let close = |april_day| {
-                let closed = self.close(DUE_DAYS + april_day);
-                self.progress.done(1);
-                closed
-            };
-            days.map(close).collect::<LoadResult<Vec<ClosedDay>>>()
-        })?;
+        let (closed, background) =
+            self.with_background_transfers(BACKGROUND_TRANSFERS_PER_SECOND, tally, |_| {
+                let close = |april_day| {
+                    let closed = self.close(DISBURSEMENT_SPREAD_DAYS + april_day);
+                    self.progress.done(1);
+                    closed
+                };
+                days.map(close).collect::<LoadResult<Vec<DayEndStats>>>()
+            })?;
         (report.cpu_seconds, report.cpu_client_seconds) =
             meter.total_and_client_seconds(self.site, &background);
-        tally.record_collections(collected_days);
+        tally.record_collected_instalments(collected_days);
         summarize_day_ends(report, &closed);
         report.latency_ms = Some(background.timing.latency_percentiles());
         report.refused = background.outcomes.counts_by_status();
-        add_series(report, &background.timing);
+        add_time_series_to_report(report, &background.timing);
         Ok(())
     }
 
     /// Advances to a business date. The ledger starts on the date of its first event; later dates are reached
     /// by day-end.
-    fn begin_day(&self, march_day: u64) -> LoadResult<()> {
+    fn advance_to_business_date(&self, march_day: u64) -> LoadResult<()> {
         if march_day > 0 {
             self.close(march_day - 1)?;
         }
@@ -280,10 +293,10 @@ impl LendingRun<'_> {
     }
 }
 
-impl LendingTally {
+impl ExpectedLendingState {
     /// Records that `days` days of April are closed. Day-end makes the day's final collection attempt, so
     /// instalments due on the last closed day are included.
-    pub(super) fn record_collections(&mut self, days: u64) {
+    pub(super) fn record_collected_instalments(&mut self, days: u64) {
         (0..days).for_each(|march_day| self.borrowers.add_collected_instalments(march_day));
     }
 }
@@ -319,9 +332,9 @@ pub(super) fn with_background_load<T>(
 }
 
 /// Closes business days up to and including `through`.
-pub(crate) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResult<ClosedDay> {
+pub(crate) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResult<DayEndStats> {
     let command = LoanCommand::DayEnd { through, loans_max: 0 };
-    let (started, mut closed) = (Instant::now(), ClosedDay::default());
+    let (started, mut closed) = (Instant::now(), DayEndStats::default());
     loop {
         let LoanReply::DayEnd(DayEndReply { outcome, is_done, loans, .. }) = target.loan(&command)? else {
             return Err(LoadError::Process("unexpected response to a day-end command".to_owned()));
@@ -360,7 +373,7 @@ impl CpuMeter {
     /// Returns the total CPU seconds and the clients' share of them.
     pub(super) fn total_and_client_seconds(&self, site: &Deployment, result: &DriveResult) -> (f64, f64) {
         let ledger = site.resource_usage().cpu.saturating_sub(self.ledger).as_secs_f64();
-        if !site.has_separate_client() {
+        if !site.is_client_a_separate_process() {
             return (ledger, result.client_cpu.as_secs_f64());
         }
         let client = process_cpu().saturating_sub(self.client).as_secs_f64();
@@ -370,7 +383,7 @@ impl CpuMeter {
 
 /// Statistics of one day-end.
 #[derive(Clone, Copy, Default, Debug)]
-pub(crate) struct ClosedDay {
+pub(crate) struct DayEndStats {
     pub(super) elapsed: Duration,
     pub(super) loans: u64,
     pub(super) chunks: u64,
@@ -383,16 +396,16 @@ fn fill_report(report: &mut RunReport, result: &DriveResult, meter: &CpuMeter, s
     report.per_second = rate_per_second(result.created, result.elapsed);
     report.latency_ms = Some(result.timing.latency_percentiles());
     report.refused = result.outcomes.counts_by_status();
-    add_series(report, &result.timing);
+    add_time_series_to_report(report, &result.timing);
 }
 
-pub(super) fn add_series(report: &mut RunReport, timing: &ResponseTimings) {
+pub(super) fn add_time_series_to_report(report: &mut RunReport, timing: &ResponseTimings) {
     report.per_second_series = timing.per_second();
     report.slices = timing.slices().to_vec();
 }
 
 /// Adds the day-end statistics to the report.
-pub(super) fn summarize_day_ends(report: &mut RunReport, closed: &[ClosedDay]) {
+pub(super) fn summarize_day_ends(report: &mut RunReport, closed: &[DayEndStats]) {
     let elapsed: Duration = closed.iter().map(|day| day.elapsed).sum();
     report.done = closed.iter().map(|day| day.loans).sum();
     report.seconds = elapsed.as_secs_f64();
@@ -434,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn small_runs_of_loans_are_verified() {
+    fn small_loan_benchmarks_pass_verification() {
         for scenario in [Scenario::Disburse, Scenario::Repay, Scenario::DayEnd, Scenario::Shenzhen] {
             let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
             let data = Some(data_dir.path().to_owned());

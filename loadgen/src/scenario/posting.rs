@@ -25,7 +25,7 @@ pub(super) fn run(
 ) -> LoadResult<RunReport> {
     plan.validate()?;
     let site = Deployment::open(plan, host)?;
-    site.check_unused(plan)?;
+    site.reject_if_seed_already_used(plan)?;
     let mut report = site.initial_report(plan)?;
     let workload = plan.workload();
 
@@ -71,7 +71,7 @@ pub(super) fn run(
     report.cpu_seconds = settled.cpu.saturating_sub(before.cpu).as_secs_f64();
     report.cpu_background_seconds = settled.cpu.saturating_sub(usage.cpu).as_secs_f64();
     report.background_seconds = background.as_secs_f64();
-    if site.has_separate_client() {
+    if site.is_client_a_separate_process() {
         let clients = if plan.processes > 1 { own_cpu + result.client_cpu } else { own_cpu };
         report.cpu_client_seconds = clients.as_secs_f64();
         report.cpu_seconds += report.cpu_client_seconds;
@@ -82,7 +82,8 @@ pub(super) fn run(
 
     progress.step("check", 1);
     let expected = build_expected_state(&workload, &[&warm_up, &result]);
-    let expected = if site.data_dir().is_some() { expected } else { expected.in_shared_ledger() };
+    let expected =
+        if site.data_dir().is_some() { expected } else { expected.allow_other_clients_transfers() };
     report.faults = expected.find_mismatches(site.target())?;
     finalize_report(&mut report);
     measure_disk(&mut report, site, expected.created());
@@ -136,7 +137,7 @@ mod tests {
     use std::path::Path;
 
     #[test]
-    fn small_runs_are_verified() {
+    fn small_transfer_benchmarks_pass_verification() {
         let runs = [
             (Scenario::Transfers, 2, 100_000),
             (Scenario::Singles, 8, 200),

@@ -32,7 +32,7 @@ pub(super) fn run(
         batch: plan.batch,
     };
     progress.step("confirm", assignments.receivable_count());
-    for body in assignments.confirmation_batches() {
+    for body in assignments.confirm_receivable_batches() {
         let mut rejected = Vec::new();
         assignments.check_reply(&site.target().submit(body)?.wait()?, &mut rejected)?;
         if let Some((_, status)) = rejected.first() {
@@ -60,7 +60,7 @@ pub(super) fn run(
     let usage = site.resource_usage();
     posting::fill_report(&mut report, &warm_up, &result);
     report.cpu_seconds = usage.cpu.saturating_sub(before.cpu).as_secs_f64();
-    if site.has_separate_client() {
+    if site.is_client_a_separate_process() {
         report.cpu_client_seconds = process_cpu().saturating_sub(client_before).as_secs_f64();
         report.cpu_seconds += report.cpu_client_seconds;
     }

@@ -63,7 +63,7 @@ fn build_role_command(program: &Path, plan: &BenchmarkPlan, part: RestartRole, d
 /// Returns an error if the ledger fails.
 pub fn run_role(part: RestartRole, plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
     match part {
-        RestartRole::Load => send(plan, data_dir),
+        RestartRole::Load => send_batches_until_killed(plan, data_dir),
         RestartRole::Reopen => reopen_and_report(plan, data_dir),
     }
 }
@@ -82,7 +82,7 @@ impl ProgressWatch for StdoutAckWriter {
 }
 
 /// Sends batches, stopping at twice the requested amount in case the process is never killed.
-fn send(plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
+fn send_batches_until_killed(plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
     let ledger = Ledger::open(data_dir)?;
     open_accounts(&ledger, &plan.workload(), &NoProgress)?;
     let load = LoadConfig {

@@ -8,7 +8,8 @@
 //! ledger, so that verification does not rely on the code under test.
 
 use super::lending::{
-    BACKGROUND_RATE, ClosedDay, CpuMeter, add_series, background_workload, close_days, with_background_load,
+    BACKGROUND_TRANSFERS_PER_SECOND, CpuMeter, DayEndStats, add_time_series_to_report, background_workload,
+    close_days, with_background_load,
 };
 use super::{BenchmarkPlan, finalize_report, measure_disk};
 use crate::check::{self, truncate_errors};
@@ -36,7 +37,7 @@ use std::time::{Duration, Instant};
 const PRODUCT_ID: u128 = 201;
 
 /// The first saver's account number, above all other accounts.
-const FIRST_SAVER: u64 = 1 << 38;
+const FIRST_SAVER_ACCOUNT_NUMBER: u64 = 1 << 38;
 
 /// At 3.65 % per 365-day year, one day's interest is a ten-thousandth of the balance.
 const ANNUAL_RATE_PERCENT: &str = "3.65";
@@ -54,12 +55,12 @@ struct Savers {
 
 impl Savers {
     fn id(&self, number: u64) -> AccountId {
-        account_id(self.base + FIRST_SAVER + number)
+        account_id(self.base + FIRST_SAVER_ACCOUNT_NUMBER + number)
     }
 
     /// Returns the account that funds the deposits.
     fn funding_account(&self) -> Account {
-        build_account(self.base + FIRST_SAVER - 1)
+        build_account(self.base + FIRST_SAVER_ACCOUNT_NUMBER - 1)
     }
 
     /// Returns a saver's first and second deposit.
@@ -77,20 +78,20 @@ impl Savers {
     fn account_batches(self) -> impl Iterator<Item = Vec<Account>> {
         (0..self.count).step_by(EVENTS_MAX).map(move |from| {
             let numbers = from..(from + EVENTS_MAX as u64).min(self.count);
-            numbers.map(|number| build_account(self.base + FIRST_SAVER + number)).collect()
+            numbers.map(|number| build_account(self.base + FIRST_SAVER_ACCOUNT_NUMBER + number)).collect()
         })
     }
 }
 
 /// One step that is applied to every saver in turn.
 #[derive(Clone, Copy)]
-struct SavingStep {
+struct SaverCommands {
     savers: Savers,
     /// Which deposit is made, or `None` for opening the deposit agreement.
     round: Option<usize>,
 }
 
-impl SavingStep {
+impl SaverCommands {
     fn batch_size(&self) -> u64 {
         if self.round.is_some() { EVENTS_MAX as u64 } else { AGREEMENT_ORDERS_MAX as u64 }
     }
@@ -118,7 +119,7 @@ impl SavingStep {
     }
 }
 
-impl CommandStream for SavingStep {
+impl CommandStream for SaverCommands {
     fn body(&self, batch: u64) -> Body {
         let numbers = batch * self.batch_size()..((batch + 1) * self.batch_size()).min(self.savers.count);
         if let Some(round) = self.round {
@@ -211,9 +212,10 @@ pub(super) fn run(
     progress.step("interest", 1);
     let rate_rise_time = put_product(target, &[("2026-04-01", "7.3")])?;
     let meter = CpuMeter::start(&site);
-    let (closed, background) = with_background_load(target, (&stream, 0), BACKGROUND_RATE, || {
-        close_days(target, parse_business_date("2026-03-31"))
-    })?;
+    let (closed, background) =
+        with_background_load(target, (&stream, 0), BACKGROUND_TRANSFERS_PER_SECOND, || {
+            close_days(target, parse_business_date("2026-03-31"))
+        })?;
     (report.cpu_seconds, report.cpu_client_seconds) = meter.total_and_client_seconds(&site, &background);
     let rate_cut_time = put_product(target, &[("2026-04-01", "7.3"), ("2026-04-02", "1")])?;
     let ordinary_day = close_days(target, parse_business_date("2026-04-01"))?;
@@ -222,10 +224,10 @@ pub(super) fn run(
     report.per_second = rate_per_second(savers.count, closed.elapsed);
     report.latency_ms = Some(background.timing.latency_percentiles());
     report.refused = background.outcomes.counts_by_status();
-    add_series(&mut report, &background.timing);
+    add_time_series_to_report(&mut report, &background.timing);
     let usage = site.resource_usage();
     (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
-    report.phases = build_phases(savers.count, &closed, &ordinary_day, rate_rise_time + rate_cut_time);
+    report.phases = build_report_phases(savers.count, &closed, &ordinary_day, rate_rise_time + rate_cut_time);
 
     progress.step("check", savers.count);
     let mut tally = check::ExpectedLedger::new(stream);
@@ -238,7 +240,12 @@ pub(super) fn run(
     Ok(report)
 }
 
-fn build_phases(accounts: u64, closed: &ClosedDay, ordinary_day: &ClosedDay, rates: Duration) -> Vec<Phase> {
+fn build_report_phases(
+    accounts: u64,
+    closed: &DayEndStats,
+    ordinary_day: &DayEndStats,
+    rates: Duration,
+) -> Vec<Phase> {
     let phase = |name: &str, done, elapsed: Duration| Phase {
         name: name.to_owned(),
         done,
@@ -273,7 +280,7 @@ fn run_until_quarter_end(
     )?;
     put_product(target, &[])?;
     let run_step = |round| -> LoadResult<()> {
-        let step = SavingStep { savers, round };
+        let step = SaverCommands { savers, round };
         let load = LoadConfig {
             stream: &step,
             clients: plan.clients,
@@ -332,7 +339,7 @@ mod tests {
     use std::path::Path;
 
     #[test]
-    fn a_small_run_is_verified() {
+    fn small_deposit_interest_benchmark_passes_verification() {
         let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
         let data = Some(data_dir.path().to_owned());
         let plan = BenchmarkPlan {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 /// The location of a ledger. A command that needs one requires `data` unless `endpoint` is given.
 #[derive(Args, Clone, Default, Debug)]
-pub struct Address {
+pub struct LedgerAddress {
     /// The ledger's data directory.
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
@@ -18,7 +18,7 @@ pub struct Address {
     pub certificates: Option<PathBuf>,
 }
 
-impl Address {
+impl LedgerAddress {
     /// Returns whether neither a directory nor a cluster is specified.
     pub fn is_missing(&self) -> bool {
         self.data.is_none() && self.endpoint.is_empty()

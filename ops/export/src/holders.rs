@@ -6,7 +6,7 @@
 
 use crate::lending::{RowVisitor, TableCell};
 use crate::text::{write, write_row};
-use crate::{ExportError, Selection, WrittenRecords};
+use crate::{ExportError, ExportSelection, ExportSummary};
 use fen_connection::{Connection, report_query};
 use fen_json::agreement_reply::{CustomerResponse, DepositResponse};
 use fen_json::responses::MinorUnits;
@@ -71,7 +71,7 @@ fn split_by_sign(sum: i128) -> [TableCell; 2] {
 }
 
 /// Returns an account's balance from the holder's point of view.
-fn holder_balance(account: &Account) -> i128 {
+fn credits_minus_debits(account: &Account) -> i128 {
     account.credits_posted.get().cast_signed().saturating_sub(account.debits_posted.get().cast_signed())
 }
 
@@ -110,14 +110,14 @@ struct CustomerTotals {
     reserved: u128,
 }
 
-impl Selection {
+impl ExportSelection {
     /// Passes every interest-bearing account to the callback, in order of opening.
     ///
     /// # Errors
     /// Returns any [`ExportError`].
-    pub fn for_each_deposit(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
-        let (connection, business_date) = self.connect_with_date()?;
-        self.for_each_page(connection.as_ref(), &mut |accounts| {
+    pub fn for_each_deposit(&self, visit: RowVisitor<'_>) -> Result<ExportSummary, ExportError> {
+        let (connection, business_date) = self.connect_and_get_business_date()?;
+        self.for_each_customer_account_page(connection.as_ref(), &mut |accounts| {
             let mut count = 0;
             let deposits = connection
                 .run_report(report_query::Deposits(accounts.iter().map(|account| account.id).collect()))?;
@@ -136,11 +136,11 @@ impl Selection {
     ///
     /// # Errors
     /// Returns any [`ExportError`].
-    pub fn for_each_customer(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
-        let (connection, business_date) = self.connect_with_date()?;
+    pub fn for_each_customer(&self, visit: RowVisitor<'_>) -> Result<ExportSummary, ExportError> {
+        let (connection, business_date) = self.connect_and_get_business_date()?;
         let mut sums: BTreeMap<(u128, u32, u16), CustomerTotals> = BTreeMap::new();
         let mut records: BTreeMap<u128, CustomerResponse> = BTreeMap::new();
-        let mut written = self.for_each_page(connection.as_ref(), &mut |accounts| {
+        let mut written = self.for_each_customer_account_page(connection.as_ref(), &mut |accounts| {
             let agreements = connection
                 .run_report(report_query::Rules(accounts.iter().map(|account| account.id).collect()))?;
             for (account, agreement) in accounts.iter().zip(agreements) {
@@ -148,7 +148,7 @@ impl Selection {
                 let customer = if id >> 64 == 0 { id } else { id >> 64 };
                 let sum = sums.entry((customer, account.ledger.get(), account.code.get())).or_default();
                 sum.accounts += 1;
-                sum.balance = sum.balance.saturating_add(holder_balance(account));
+                sum.balance = sum.balance.saturating_add(credits_minus_debits(account));
                 sum.reserved = sum.reserved.saturating_add(account.debits_pending.get());
                 if let Some(record) = agreement.and_then(|agreement| agreement.customer) {
                     records.insert(customer, record);
@@ -189,7 +189,7 @@ impl Selection {
     }
 
     /// Connects to the ledger and returns its business date.
-    fn connect_with_date(&self) -> Result<(Box<dyn Connection>, Day), ExportError> {
+    fn connect_and_get_business_date(&self) -> Result<(Box<dyn Connection>, Day), ExportError> {
         if self.from.is_some() || self.to.is_some() {
             let words = "deposits and customers are exported as of the business date: omit --from and --to";
             return Err(ExportError::Usage(words.to_owned()));
@@ -203,13 +203,13 @@ impl Selection {
     }
 
     /// Visits customer accounts page by page, skipping the bank's internal accounts on each shard.
-    fn for_each_page(
+    fn for_each_customer_account_page(
         &self,
         connection: &dyn Connection,
         visit: &mut dyn FnMut(&[Account]) -> Result<u64, ExportError>,
-    ) -> Result<WrittenRecords, ExportError> {
+    ) -> Result<ExportSummary, ExportError> {
         let search = AccountSearch { limit: FOUND_MAX, ..AccountSearch::default() };
-        let (mut written, mut after) = (WrittenRecords::default(), None);
+        let (mut written, mut after) = (ExportSummary::default(), None);
         loop {
             let (mut page, next) = connection.find_accounts(search.clone(), Period::All, after)?;
             page.retain(|account| {
@@ -235,7 +235,10 @@ impl Selection {
 ///
 /// # Errors
 /// Returns any [`ExportError`].
-pub fn write_deposits(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
+pub fn write_deposits(
+    selection: &ExportSelection,
+    path: Option<&Path>,
+) -> Result<ExportSummary, ExportError> {
     write(path, "", &DEPOSIT_COLUMNS, &mut |writer, destination| {
         selection.for_each_deposit(&mut |cells| write_row(writer, &format_cells(&cells), destination))
     })
@@ -245,7 +248,10 @@ pub fn write_deposits(selection: &Selection, path: Option<&Path>) -> Result<Writ
 ///
 /// # Errors
 /// Returns any [`ExportError`].
-pub fn write_customers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
+pub fn write_customers(
+    selection: &ExportSelection,
+    path: Option<&Path>,
+) -> Result<ExportSummary, ExportError> {
     write(path, "", &CUSTOMER_COLUMNS, &mut |writer, destination| {
         selection.for_each_customer(&mut |cells| write_row(writer, &format_cells(&cells), destination))
     })

@@ -12,7 +12,7 @@
 //! Their ids are held in memory.
 
 use crate::text::{write, write_row};
-use crate::{ExportError, Selection, WrittenRecords};
+use crate::{ExportError, ExportSelection, ExportSummary};
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::codes::EVENT_CODE;
 use fen_connection::{Connection, report_query};
@@ -27,7 +27,7 @@ use std::path::Path;
 const DISBURSEMENT_CODE: u16 = EVENT_CODE + 2;
 
 /// The number of loans per lookup.
-const LOANS_MAX: usize = 256;
+const LOANS_PER_LOOKUP: usize = 256;
 
 /// The data type of a column.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -128,7 +128,7 @@ pub const INSTALMENT_COLUMNS: [&str; 18] = [
 
 /// The data taken from a loan's first draw.
 #[derive(Clone, Copy)]
-struct FirstDraw {
+struct FirstDisbursement {
     loan: LoanId,
     ledger: u32,
     date: Day,
@@ -159,7 +159,7 @@ fn component_amount_cells(parts: &ComponentAmounts) -> Result<[TableCell; 4], Ex
     ])
 }
 
-fn loan_row(loan: &LoanResponse, first_draw: FirstDraw) -> Result<Vec<TableCell>, ExportError> {
+fn loan_row(loan: &LoanResponse, first_draw: FirstDisbursement) -> Result<Vec<TableCell>, ExportError> {
     let text = |text: &str| TableCell::Text(text.to_owned());
     let optional = |text: &Option<String>| TableCell::Text(text.clone().unwrap_or_default());
     let boolean = |flag: bool| TableCell::Integer(u32::from(flag));
@@ -201,7 +201,7 @@ fn loan_row(loan: &LoanResponse, first_draw: FirstDraw) -> Result<Vec<TableCell>
 
 fn instalment_row(
     loan: &LoanResponse,
-    first_draw: FirstDraw,
+    first_draw: FirstDisbursement,
     instalment: &InstalmentView,
 ) -> Result<Vec<TableCell>, ExportError> {
     let mut cells = vec![
@@ -221,12 +221,12 @@ fn instalment_row(
 /// A callback that receives each row.
 pub type RowVisitor<'a> = &'a mut dyn FnMut(Vec<TableCell>) -> Result<(), ExportError>;
 
-impl Selection {
+impl ExportSelection {
     /// Passes every selected loan to the callback, in order of first draw.
     ///
     /// # Errors
     /// Returns any [`ExportError`].
-    pub fn for_each_loan(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
+    pub fn for_each_loan(&self, visit: RowVisitor<'_>) -> Result<ExportSummary, ExportError> {
         self.visit_loans(&mut |loan, first_draw| {
             visit(loan_row(loan, first_draw)?)?;
             Ok(1)
@@ -237,7 +237,7 @@ impl Selection {
     ///
     /// # Errors
     /// Returns any [`ExportError`].
-    pub fn for_each_instalment(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
+    pub fn for_each_instalment(&self, visit: RowVisitor<'_>) -> Result<ExportSummary, ExportError> {
         self.visit_loans(&mut |loan, first_draw| {
             for instalment in &loan.instalments {
                 visit(instalment_row(loan, first_draw, instalment)?)?;
@@ -248,22 +248,22 @@ impl Selection {
 
     fn visit_loans(
         &self,
-        visit: &mut dyn FnMut(&LoanResponse, FirstDraw) -> Result<usize, ExportError>,
-    ) -> Result<WrittenRecords, ExportError> {
+        visit: &mut dyn FnMut(&LoanResponse, FirstDisbursement) -> Result<usize, ExportError>,
+    ) -> Result<ExportSummary, ExportError> {
         if self.from.is_some() || self.to.is_some() {
             let words = "loans are exported as of the business date: omit --from and --to";
             return Err(ExportError::Usage(words.to_owned()));
         }
         let connection = self.open_connection()?;
         self.check_as_of_is_business_date(connection.as_ref())?;
-        let mut written = WrittenRecords::default();
-        let first_draw = first_draws(connection.as_ref(), &self.ledger, &mut written)?;
-        for loans in first_draw.chunks(LOANS_MAX) {
+        let mut written = ExportSummary::default();
+        let first_draw = fetch_first_disbursements(connection.as_ref(), &self.ledger, &mut written)?;
+        for loans in first_draw.chunks(LOANS_PER_LOOKUP) {
             let details = connection
                 .run_report(report_query::Loans(loans.iter().map(|first_draw| first_draw.loan).collect()))?;
             let details =
                 details.into_iter().zip(loans).filter_map(|(loan, first_draw)| Some((loan?, first_draw)));
-            let details: Vec<(LoanResponse, &FirstDraw)> = details.collect();
+            let details: Vec<(LoanResponse, &FirstDisbursement)> = details.collect();
             let borrowers = details
                 .iter()
                 .map(|(details, _)| AccountId::new(details.account_id.parse().unwrap_or_default()));
@@ -301,11 +301,11 @@ impl Selection {
 }
 
 /// Returns the first draw of every loan, oldest first.
-fn first_draws(
+fn fetch_first_disbursements(
     connection: &dyn Connection,
     ledgers: &[u32],
-    written: &mut WrittenRecords,
-) -> Result<Vec<FirstDraw>, ExportError> {
+    written: &mut ExportSummary,
+) -> Result<Vec<FirstDisbursement>, ExportError> {
     let search = TransferSearch {
         code: Bounds::only(Code::new(DISBURSEMENT_CODE)),
         limit: FOUND_MAX,
@@ -320,7 +320,7 @@ fn first_draws(
             let is_selected = ledgers.is_empty() || ledgers.contains(&ledger.get());
             if is_selected && seen.insert(loan) {
                 let date = explicit_value_date(transfer).unwrap_or(Day::MIN);
-                all.push(FirstDraw { loan, ledger: ledger.get(), date });
+                all.push(FirstDisbursement { loan, ledger: ledger.get(), date });
             }
         }
         after = next;
@@ -334,7 +334,10 @@ fn first_draws(
 ///
 /// # Errors
 /// Returns any [`ExportError`].
-pub fn write_loan_table(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
+pub fn write_loan_table(
+    selection: &ExportSelection,
+    path: Option<&Path>,
+) -> Result<ExportSummary, ExportError> {
     write(path, "", &LOAN_COLUMNS, &mut |writer, destination| {
         selection.for_each_loan(&mut |cells| write_row(writer, &format_cells(&cells), destination))
     })
@@ -344,7 +347,10 @@ pub fn write_loan_table(selection: &Selection, path: Option<&Path>) -> Result<Wr
 ///
 /// # Errors
 /// Returns any [`ExportError`].
-pub fn write_instalments(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
+pub fn write_instalments(
+    selection: &ExportSelection,
+    path: Option<&Path>,
+) -> Result<ExportSummary, ExportError> {
     write(path, "", &INSTALMENT_COLUMNS, &mut |writer, destination| {
         selection.for_each_instalment(&mut |cells| write_row(writer, &format_cells(&cells), destination))
     })

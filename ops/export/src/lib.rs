@@ -15,7 +15,7 @@ mod output;
 pub mod spreadsheet;
 mod text;
 
-pub use address::Address;
+pub use address::LedgerAddress;
 pub use fen_json::report::export::{ACCOUNT_COLUMNS, LIMIT_COLUMN, TRANSFER_COLUMNS, record_kind_name};
 pub use holders::{write_customers, write_deposits};
 pub use lending::{write_instalments, write_loan_table};
@@ -42,14 +42,14 @@ const PAGE_TIMEOUT: Duration = Duration::from_mins(2);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The number of accounts per limit lookup.
-const ACCOUNTS_MAX: usize = 8_189;
+const ACCOUNTS_PER_LOOKUP: usize = 8_189;
 
 /// The records to export, and their source.
 #[derive(Args, Debug)]
 #[command(mut_arg("data", |data| data.required_unless_present("endpoint")))]
-pub struct Selection {
+pub struct ExportSelection {
     #[command(flatten)]
-    books: Address,
+    books: LedgerAddress,
     /// From this date (2026-03-01) or timestamp in nanoseconds.
     #[arg(long, value_name = "DATE or STAMP")]
     from: Option<PeriodBound>,
@@ -175,14 +175,14 @@ pub fn file_error(path: &Path, error: &dyn std::fmt::Display) -> ExportError {
 
 /// A summary of an export.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct WrittenRecords {
+pub struct ExportSummary {
     /// The number of records written.
     pub records: u64,
     /// The number of history segments that could not be read.
     pub corrupt: u64,
 }
 
-impl Selection {
+impl ExportSelection {
     fn period(&self) -> Result<Period, ExportError> {
         let date = |day: Day| BusinessDate::new(day.number());
         let (from, to) = match (self.from, self.to) {
@@ -242,8 +242,8 @@ impl Selection {
         }
         let directory = self.books.certificates.as_deref();
         let token = Token::from_environment().map_err(ExportError::Usage)?;
-        let security =
-            directory.map(|directory| ClientSecurity::load(directory, fen_net::NODES_NAME, token.is_some()));
+        let security = directory
+            .map(|directory| ClientSecurity::load(directory, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
         let security = security.transpose().map_err(|error| ExportError::Unreachable(error.to_string()))?;
         let options = ClientOptions { patience: PAGE_TIMEOUT, attempt: ATTEMPT_TIMEOUT, security };
         let connect = || Client::with_token(token.clone(), &self.books.endpoint, options.clone());
@@ -260,14 +260,14 @@ impl Selection {
     pub fn for_each_record(
         &self,
         visit: RecordVisitor<'_, ExportLine>,
-    ) -> Result<WrittenRecords, ExportError> {
-        self.reject_consent_filter()?;
+    ) -> Result<ExportSummary, ExportError> {
+        self.reject_consented_flag()?;
         if self.as_of.is_some() {
             let message = "--as-of is for accounts, loans and instalments: transfers have --from and --to";
             return Err(ExportError::Usage(message.to_owned()));
         }
         let (request, connection) = (self.build_request()?, self.open_connection()?);
-        let (mut written, mut after) = (WrittenRecords::default(), None);
+        let (mut written, mut after) = (ExportSummary::default(), None);
         loop {
             let page = connection.export(request.clone(), after)?;
             for (shard, line) in &page.lines {
@@ -287,11 +287,11 @@ impl Selection {
     ///
     /// # Errors
     /// Returns any [`ExportError`].
-    pub fn for_each_account(&self, visit: RecordVisitor<'_, Account>) -> Result<WrittenRecords, ExportError> {
+    pub fn for_each_account(&self, visit: RecordVisitor<'_, Account>) -> Result<ExportSummary, ExportError> {
         self.visit_accounts(false, &mut |shard, account, _| visit(shard, account))
     }
 
-    /// Like [`Selection::for_each_account`], but also passes the limit by which each account may exceed its
+    /// Like [`ExportSelection::for_each_account`], but also passes the limit by which each account may exceed its
     /// balance constraint.
     ///
     /// # Errors
@@ -299,7 +299,7 @@ impl Selection {
     pub fn for_each_account_with_limit(
         &self,
         visit: &mut dyn FnMut(&Account, Amount) -> Result<(), ExportError>,
-    ) -> Result<WrittenRecords, ExportError> {
+    ) -> Result<ExportSummary, ExportError> {
         self.visit_accounts(true, &mut |_, account, limit| visit(account, limit))
     }
 
@@ -307,15 +307,15 @@ impl Selection {
         &self,
         has_limits: bool,
         visit: &mut dyn FnMut(u32, &Account, Amount) -> Result<(), ExportError>,
-    ) -> Result<WrittenRecords, ExportError> {
-        self.reject_consent_filter()?;
+    ) -> Result<ExportSummary, ExportError> {
+        self.reject_consented_flag()?;
         if let Some(day) = self.as_of {
             return self.accounts_as_of(day, visit);
         }
         let (ExportRequest { period, ledgers, accounts }, connection) =
             (self.build_request()?, self.open_connection()?);
         let search = AccountSearch { limit: FOUND_MAX, ..AccountSearch::default() };
-        let (mut written, mut after) = (WrittenRecords::default(), None);
+        let (mut written, mut after) = (ExportSummary::default(), None);
         loop {
             let (page, next) = connection.find_accounts(search.clone(), period, after)?;
             let ids = page.iter().map(|account| account.id);
@@ -342,7 +342,7 @@ impl Selection {
         &self,
         day: Day,
         visit: &mut dyn FnMut(u32, &Account, Amount) -> Result<(), ExportError>,
-    ) -> Result<WrittenRecords, ExportError> {
+    ) -> Result<ExportSummary, ExportError> {
         let Some(ledger) = self.open_embedded_ledger()? else {
             let message = "a cluster only exports the current state of accounts: export them every day after \
                  day-end, without --as-of";
@@ -354,8 +354,8 @@ impl Selection {
             (self.ledger.is_empty() || self.ledger.contains(&account.ledger.get()))
                 && (self.account.is_empty() || self.account.contains(&account.id.get()))
         };
-        let (mut written, connection): (_, &dyn Connection) = (WrittenRecords::default(), &ledger);
-        for accounts in found.iter().filter(is_selected).collect::<Vec<_>>().chunks(ACCOUNTS_MAX) {
+        let (mut written, connection): (_, &dyn Connection) = (ExportSummary::default(), &ledger);
+        for accounts in found.iter().filter(is_selected).collect::<Vec<_>>().chunks(ACCOUNTS_PER_LOOKUP) {
             let ids = accounts.iter().map(|account| account.id);
             for (account, position) in accounts.iter().zip(connection.positions(ids.collect())?) {
                 visit(0, account, position.map_or(Amount::ZERO, |position| position.limit))?;
@@ -385,7 +385,7 @@ impl Selection {
     }
 
     /// Rejects `--consented` for exports that cannot be filtered by consent.
-    pub(crate) fn reject_consent_filter(&self) -> Result<(), ExportError> {
+    pub(crate) fn reject_consented_flag(&self) -> Result<(), ExportError> {
         let message = "--consented is for loans with --as-of, instalments, deposits and customers";
         if self.consented { Err(ExportError::Usage(message.to_owned())) } else { Ok(()) }
     }
@@ -401,7 +401,7 @@ impl Selection {
     }
 }
 
-impl WrittenRecords {
+impl ExportSummary {
     pub(crate) fn report_corruption(&mut self, error: &dyn std::fmt::Display) {
         eprintln!("fen: {error}");
         self.corrupt += 1;
@@ -424,7 +424,7 @@ pub fn temp_path(path: &Path) -> PathBuf {
 }
 
 /// Removes an incomplete file. The caller reports the cause.
-pub(crate) fn remove_partial(temp: &Path) {
+pub(crate) fn remove_partial_file(temp: &Path) {
     if let Err(error) = std::fs::remove_file(temp) {
         eprintln!("fen: {}: {error}", temp.display());
     }

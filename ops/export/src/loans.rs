@@ -9,11 +9,11 @@
 //!
 //! **Limits.** Only embedded ledgers are supported; use a backup for a cluster. Loan ids are held in memory.
 
-use crate::{ExportError, Selection, WrittenRecords, file_error, temp_path};
+use crate::{ExportError, ExportSelection, ExportSummary, file_error, temp_path};
 use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::non_money::{Applied, NonMoneyRecord};
 use fen_json::loan_reply::LoanResponse;
-use fen_json::report::feed::write_non_money;
+use fen_json::report::feed::write_non_monetary_record;
 use fen_ledger::feed::CHANGES_MAX;
 use fen_ledger::past::Past as _;
 use fen_ledger::{Change, FeedRequest, Ledger, LoanCommand, LoanId, Transfer, TransferId, loan_posting};
@@ -26,14 +26,14 @@ use std::path::Path;
 pub const EXPORT_HEADER_LINE: &str = r#"{"export": "loans", "version": 1}"#;
 
 /// The number of loans per lookup.
-const LOANS_MAX: usize = 500;
+const LOANS_PER_LOOKUP: usize = 500;
 
 /// Writes the loans to a file or to standard output.
 ///
 /// # Errors
 /// Returns any [`ExportError`].
-pub fn write_loans(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
-    selection.reject_consent_filter()?;
+pub fn write_loans(selection: &ExportSelection, path: Option<&Path>) -> Result<ExportSummary, ExportError> {
+    selection.reject_consented_flag()?;
     if !selection.is_unfiltered() {
         let message = "loans are exported in full: omit --from, --to, --ledger and --account";
         return Err(ExportError::Usage(message.to_owned()));
@@ -48,17 +48,17 @@ pub fn write_loans(selection: &Selection, path: Option<&Path>) -> Result<Written
     };
     let temp = temp_path(path);
     let mut file = BufWriter::new(File::create(&temp).map_err(|error| file_error(&temp, &error))?);
-    let written = write(&ledger, &mut file, &temp).inspect_err(|_| crate::remove_partial(&temp))?;
+    let written = write(&ledger, &mut file, &temp).inspect_err(|_| crate::remove_partial_file(&temp))?;
     let file = file.into_inner().map_err(|error| file_error(&temp, &error.into_error()))?;
     file.sync_all().map_err(|error| file_error(&temp, &error))?;
     fs::rename(&temp, path).map_err(|error| file_error(path, &error))?;
     Ok(written)
 }
 
-fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<WrittenRecords, ExportError> {
+fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<ExportSummary, ExportError> {
     let mut emit =
         |text: &str| out.write_all(text.as_bytes()).map_err(|error| file_error(destination, &error));
-    let mut written = WrittenRecords::default();
+    let mut written = ExportSummary::default();
     let mut loans = SeenLoans::default();
     emit(&format!("{EXPORT_HEADER_LINE}\n"))?;
     let mut request = FeedRequest { limit: CHANGES_MAX, ..FeedRequest::default() };
@@ -67,9 +67,9 @@ fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<Wri
         page.gaps.iter().for_each(|gap| written.report_corruption(&gap.reason));
         let changes: Vec<Change> = page.changes.into_iter().map(|(_, change)| change).collect();
         for record in extract_commands(ledger, &changes)? {
-            loans.observe_record(&record);
+            loans.add_loans_from_record(&record);
             let mut line = String::new();
-            write_non_money(&mut line, &record);
+            write_non_monetary_record(&mut line, &record);
             emit(&(line + "\n"))?;
             written.records += 1;
         }
@@ -78,7 +78,7 @@ fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<Wri
         }
         request.from = page.next;
     }
-    for ids in loans.list.chunks(LOANS_MAX) {
+    for ids in loans.list.chunks(LOANS_PER_LOOKUP) {
         for loan in ledger.lookup_loans(ids).map_err(|error| ledger_error(&error))?.iter().flatten() {
             let loan = serde_json::to_string(&LoanResponse::from(loan)).expect("a loan always serialises");
             emit(&format!("{{\"loan\":{loan}}}\n"))?;
@@ -95,7 +95,7 @@ struct SeenLoans {
 }
 
 impl SeenLoans {
-    fn observe_record(&mut self, record: &NonMoneyRecord) {
+    fn add_loans_from_record(&mut self, record: &NonMoneyRecord) {
         let Ok(Applied::Loans(LoanCommand::Orders(events))) = record.applied() else { return };
         for event in events {
             let is_opening = matches!(event.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_));
@@ -110,7 +110,8 @@ impl SeenLoans {
 /// returned as recorded. Disbursements and repayments are found through their first posting, which has the
 /// event's id.
 fn extract_commands(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyRecord>, ExportError> {
-    let ids: Vec<TransferId> = changes.iter().filter_map(|change| Some(first_posting(change)?.id)).collect();
+    let ids: Vec<TransferId> =
+        changes.iter().filter_map(|change| Some(as_first_loan_posting(change)?.id)).collect();
     let events = ledger.look(move |book| {
         let event = |id: &TransferId| book.loans().order(id.get(), book.accounts()).map(|(event, _)| event);
         ids.iter().map(event).collect::<Vec<Option<LoanOrder>>>()
@@ -122,7 +123,7 @@ fn extract_commands(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyR
                 .then(|| to_record.clone())
         }
         Change::Transfer(_) | Change::Opened(_) | Change::Expired(_) | Change::Burned(_) => {
-            let posting = first_posting(change)?;
+            let posting = as_first_loan_posting(change)?;
             events.next().flatten().map(|event| to_command_record(event, posting))
         }
     };
@@ -130,7 +131,7 @@ fn extract_commands(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyR
 }
 
 /// Returns the transfer if the change is the first posting of a disbursement or repayment.
-fn first_posting(change: &Change) -> Option<&Transfer> {
+fn as_first_loan_posting(change: &Change) -> Option<&Transfer> {
     let Change::Transfer(posting) = change else { return None };
     let is_first = posting.id.get() >> 64 != u128::from(u64::MAX);
     (is_first && matches!(loan_posting(posting), Some("disbursed" | "repaid" | "prepaid"))).then_some(posting)

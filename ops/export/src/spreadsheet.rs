@@ -5,7 +5,7 @@
 //! id. The file starts with a byte-order mark so that spreadsheets detect UTF-8.
 
 use crate::text::write;
-use crate::{ExportError, Selection, WrittenRecords};
+use crate::{ExportError, ExportSelection, ExportSummary};
 use fen_json::report::export::record_kind_name;
 use fen_ledger::export::ExportLine;
 use fen_ledger::{Account, AccountFlags, Amount, BusinessDate, Timestamp};
@@ -42,7 +42,7 @@ pub const ACCOUNT_COLUMNS: [&str; 10] = [
 ];
 
 /// The largest integer that spreadsheets represent exactly.
-const EXACT_INTEGER_MAX: u128 = 999_999_999_999_999;
+const SPREADSHEET_EXACT_INTEGER_MAX: u128 = 999_999_999_999_999;
 
 /// The byte-order mark.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
@@ -51,7 +51,10 @@ const BYTE_ORDER_MARK: &str = "\u{feff}";
 ///
 /// # Errors
 /// Returns any [`ExportError`].
-pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
+pub fn write_transfers(
+    selection: &ExportSelection,
+    path: Option<&Path>,
+) -> Result<ExportSummary, ExportError> {
     write(path, BYTE_ORDER_MARK, &TRANSFER_COLUMNS, &mut |writer, destination| {
         selection.for_each_record(&mut |_shard, line| {
             crate::text::write_row(writer, &format_transfer_row(line), destination)
@@ -63,7 +66,10 @@ pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<Wri
 ///
 /// # Errors
 /// Returns any [`ExportError`].
-pub fn write_accounts(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
+pub fn write_accounts(
+    selection: &ExportSelection,
+    path: Option<&Path>,
+) -> Result<ExportSummary, ExportError> {
     write(path, BYTE_ORDER_MARK, &ACCOUNT_COLUMNS, &mut |writer, destination| {
         selection.for_each_account(&mut |_shard, opened| {
             crate::text::write_row(writer, &format_account_row(opened), destination)
@@ -84,8 +90,8 @@ fn format_transfer_row(line: &ExportLine) -> [String; TRANSFER_COLUMNS.len()] {
         major_units(record.amount, ledger),
         format_currency(ledger),
         record.code.get().to_string(),
-        id_if_any(record.pending_id.get()),
-        id_if_any(record.user_data_128),
+        format_id_or_blank(record.pending_id.get()),
+        format_id_or_blank(record.user_data_128),
     ]
 }
 
@@ -101,16 +107,16 @@ fn format_account_row(account: &Account) -> [String; ACCOUNT_COLUMNS.len()] {
         major_units(account.credits_posted, ledger),
         major_units(account.debits_pending, ledger),
         major_units(account.credits_pending, ledger),
-        id_if_any(account.user_data_128),
+        format_id_or_blank(account.user_data_128),
         flags.map(|(name, _)| *name).collect::<Vec<_>>().join(" "),
     ]
 }
 
 fn id(id: u128) -> String {
-    if id <= EXACT_INTEGER_MAX { id.to_string() } else { format!("0x{id:032x}") }
+    if id <= SPREADSHEET_EXACT_INTEGER_MAX { id.to_string() } else { format!("0x{id:032x}") }
 }
 
-fn id_if_any(value: u128) -> String {
+fn format_id_or_blank(value: u128) -> String {
     if value == 0 { String::new() } else { id(value) }
 }
 

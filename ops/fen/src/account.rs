@@ -70,7 +70,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         ..AccountFilter::default()
     };
     let entries = connection.account_transfers(filter)?;
-    let callers = EntryCallers::fetch(connection.as_ref(), account_id, &entries)?;
+    let callers = AccountAndEntryRequesters::fetch(connection.as_ref(), account_id, &entries)?;
     if json {
         let mut out = String::from("{\"position\":");
         position.append_json(&mut out);
@@ -91,12 +91,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 /// The callers who opened an account and requested its entries. `None` where no caller was recorded.
-struct EntryCallers {
+struct AccountAndEntryRequesters {
     account: Option<String>,
     entries: Vec<Option<String>>,
 }
 
-impl EntryCallers {
+impl AccountAndEntryRequesters {
     fn fetch(connection: &dyn Connection, account: AccountId, entries: &[Transfer]) -> Result<Self, Failure> {
         let requested_by = connection.requested_by(entries.iter().map(|entry| entry.id).collect());
         // A cluster of an earlier release does not support all of these queries.
@@ -113,13 +113,13 @@ impl EntryCallers {
     }
 
     /// Returns whether any caller is named. On a standalone ledger, there usually is none.
-    fn has_named_caller(&self) -> bool {
+    fn has_named_requester(&self) -> bool {
         let is_name = |caller: &str| !caller.is_empty() && caller != LOCAL;
         self.entries.iter().chain([&self.account]).flatten().any(|caller| is_name(caller))
     }
 }
 
-fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> String {
+fn render(position: &Position, entries: &[Transfer], callers: &AccountAndEntryRequesters) -> String {
     let account = &position.account;
     let ledger = account.ledger.get();
     let money = |amount: u128| print::unsigned_money(ledger, amount);
@@ -131,7 +131,7 @@ fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> 
         code = account.code.get(),
         closed
     );
-    let show_callers = callers.has_named_caller();
+    let show_callers = callers.has_named_requester();
     if show_callers {
         out += &translate_line!(
             "cli-account-opened-by-requester",
@@ -172,7 +172,7 @@ fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> 
         let description = statement::describe_transfer(entry);
         let mut row = vec![
             description,
-            statement::transfer_name(entry.id),
+            statement::format_transfer_id(entry.id),
             debit,
             credit,
             statement::counterparty_name(other),

@@ -3,7 +3,7 @@
 use crate::argument_error::ArgumentError;
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::connect::{self, ClusterArgs};
-use crate::errors::{ledger_stopped, open_existing};
+use crate::errors::{ledger_stopped_failure, open_existing};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, plural};
 use clap::Args;
@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// Timeout for a cluster, whose replicas must copy the segments that they move.
-const CLUSTER_TIMEOUT: Duration = Duration::from_mins(4);
+const CLUSTER_ARCHIVE_TIMEOUT: Duration = Duration::from_mins(4);
 
 /// Move old history to another disk, where it can still be read.
 #[derive(Args, Debug)]
@@ -50,15 +50,19 @@ fn parse_date(text: &str) -> Result<Day, ArgumentError> {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match arguments.books.location() {
-        LedgerLocation::Directory(data) => archive_local(arguments, data, json),
-        LedgerLocation::Cluster(connection) => archive_cluster(arguments, &connection, json),
+        LedgerLocation::Directory(data) => archive_local_segments(arguments, data, json),
+        LedgerLocation::Cluster(connection) => archive_cluster_segments(arguments, &connection, json),
     }
 }
 
-fn archive_cluster(arguments: &Arguments, connection: &ClusterArgs, json: bool) -> Result<Exit, Failure> {
+fn archive_cluster_segments(
+    arguments: &Arguments,
+    connection: &ClusterArgs,
+    json: bool,
+) -> Result<Exit, Failure> {
     let before = BusinessDate::new(arguments.before.number());
     let replicas = connect::block_on(async {
-        let client = connection.client_with_timeout(CLUSTER_TIMEOUT)?;
+        let client = connection.client_with_timeout(CLUSTER_ARCHIVE_TIMEOUT)?;
         let archived = match &arguments.to {
             Some(to) => client.archive_to(before, &to.display().to_string()).await,
             None => client.archive(before).await,
@@ -92,13 +96,13 @@ fn archive_cluster(arguments: &Arguments, connection: &ClusterArgs, json: bool) 
     Ok(if all_succeeded { Exit::Done } else { Exit::Rejected })
 }
 
-fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit, Failure> {
+fn archive_local_segments(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit, Failure> {
     if let Some(to) = &arguments.to {
         if fen_objects::is_url(to) {
             return Err(Failure::usage("only a cluster can move its history to an s3:// URL")
                 .with_help("specify a directory"));
         }
-        fen_objects::check_mount(to).map_err(Failure::rejected)?;
+        fen_objects::reject_mounted_bucket(to).map_err(Failure::rejected)?;
     }
     let ledger = open_existing(data)?;
     if let Some(to) = &arguments.to {
@@ -106,8 +110,8 @@ fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit,
     }
     let before = ledger
         .start_of_day(BusinessDate::new(arguments.before.number()))
-        .map_err(|error| ledger_stopped(&error))?;
-    let bar = crate::progress::items_bar("archive", 0);
+        .map_err(|error| ledger_stopped_failure(&error))?;
+    let bar = crate::progress::items_progress_bar("archive", 0);
     let moved = ledger.archive_sealed_segments_before(before, |_| bar.inc(1));
     bar.finish_and_clear();
     let moved = moved.map_err(Failure::rejected)?;

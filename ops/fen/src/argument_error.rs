@@ -1,13 +1,13 @@
 //! The error type of the command line's value parsers.
 
-use crate::i18n::english_or;
+use crate::i18n::english_detail_or_summary;
 use fen_access::Operation;
 use fen_terms::Currency;
 
 /// An invalid value of an argument. Those of staff commands display in the user's language.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ArgumentError {
-    #[error("{}", english_or(source.to_string(), text!("cli-common-invalid-id")))]
+    #[error("{}", english_detail_or_summary(source.to_string(), text!("cli-common-invalid-id")))]
     Id { source: fen_json::IntegerError },
     #[error("{}", translate!("cli-batch-must-be-1-to-35-characters"))]
     MessageId,

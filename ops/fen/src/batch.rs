@@ -16,7 +16,7 @@ mod standing;
 mod statement;
 mod submit;
 
-pub(crate) use location::{BatchLocation, LedgerWithPaymentFiles};
+pub(crate) use location::{LedgerWithPaymentFiles, PaymentFilesLocation};
 
 use crate::argument_error::ArgumentError;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -31,7 +31,7 @@ use fen_ledger::{Clock as _, SystemClock};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ids::FileIds;
 use fen_payments::ledger::LedgerError;
-use fen_workflows::files::{DueWork, FileEvent, LoadedRules, PaymentFilesError, ReportFormat};
+use fen_workflows::files::{DuePaymentWork, FileProgressEvent, LoadedRules, PaymentFilesError, ReportFormat};
 use indicatif::ProgressBar;
 use serde_json::Value;
 use std::fs::{self, File};
@@ -70,16 +70,16 @@ enum Command {
     Check(check::Arguments),
     Submit(submit::Arguments),
     Status(BatchStatusArguments),
-    Result(ResultArguments),
+    Result(BatchResultArguments),
     /// Approve a file that awaits approval, and execute it
     #[command(after_help = "Example:
   fen batch release SALARIES-2026-03 --data ./books --by bo")]
-    Release(ReleaseOrCancelArguments),
+    Release(ApproveOrCancelFileArguments),
     /// Cancel the items of a file that are not done yet, and show where it stopped
     #[command(after_help = "Example:
   fen batch cancel SALARIES-2026-03 --data ./books --by bo")]
-    Cancel(ReleaseOrCancelArguments),
-    Run(RunDueArguments),
+    Cancel(ApproveOrCancelFileArguments),
+    Run(RunDueFilesArguments),
     Statement(statement::Arguments),
     Item(item::Arguments),
     Erase(erase::Arguments),
@@ -115,7 +115,7 @@ struct BatchStatusArguments {
     /// The file's message id [default: all files].
     message_id: Option<String>,
     #[command(flatten)]
-    place: BatchLocation,
+    place: PaymentFilesLocation,
 }
 
 /// Report the result of each item of a file.
@@ -125,14 +125,14 @@ struct BatchStatusArguments {
     after_help = "Example:
   fen batch result SALARIES-2026-03 --data ./books --format csv --out outcomes.csv"
 )]
-struct ResultArguments {
+struct BatchResultArguments {
     /// The file's message id.
     message_id: String,
     /// The initiating party, if several have a file with this message id.
     #[arg(long, value_name = "NAME")]
     initiator: Option<String>,
     #[command(flatten)]
-    place: BatchLocation,
+    place: PaymentFilesLocation,
     /// The format.
     #[arg(long, value_enum, default_value_t = ResultFormat::Csv, alias = "form")]
     format: ResultFormat,
@@ -164,14 +164,14 @@ impl From<ResultFormat> for ReportFormat {
 
 /// Release a file that awaits maker-checker approval, or cancel its remaining items.
 #[derive(Args, Debug)]
-struct ReleaseOrCancelArguments {
+struct ApproveOrCancelFileArguments {
     /// The file's message id.
     message_id: String,
     /// The initiating party, if several have a file with this message id.
     #[arg(long, value_name = "NAME")]
     initiator: Option<String>,
     #[command(flatten)]
-    place: BatchLocation,
+    place: PaymentFilesLocation,
     /// The person who releases or cancels it.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = user_name_parser())]
     by: String,
@@ -181,12 +181,12 @@ struct ReleaseOrCancelArguments {
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen batch run --data ./books")]
-struct RunDueArguments {
+struct RunDueFilesArguments {
     /// Processing rules for standing instructions, in TOML; ops/examples/batch.toml explains them.
     #[arg(long, value_name = "RULES.toml")]
     rules: Option<PathBuf>,
     #[command(flatten)]
-    place: BatchLocation,
+    place: PaymentFilesLocation,
 }
 
 /// Runs the command.
@@ -198,12 +198,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let bank = arguments.place.open_existing()?;
             let entries = bank
                 .payment_files()
-                .by_message_id(arguments.message_id.as_deref())
+                .files_by_message_id(arguments.message_id.as_deref())
                 .map_err(payment_files_failure)?;
             if let (Some(id), true) = (&arguments.message_id, entries.is_empty()) {
-                return Err(unknown_file(id));
+                return Err(unknown_payment_file_failure(id));
             }
-            let now = arguments.place.is_shared().then(|| SystemClock.now());
+            let now = arguments.place.allows_concurrent_runs().then(|| SystemClock.now());
             print_stdout(&if json {
                 output::format_json_lines(&entries)
             } else {
@@ -211,7 +211,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             })?;
             Ok(Exit::Done)
         }
-        Command::Result(arguments) => run_result(arguments),
+        Command::Result(arguments) => run_result_command(arguments),
         Command::Release(arguments) => {
             let bank = arguments.place.open_existing()?;
             let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
@@ -238,7 +238,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             })?;
             Ok(Exit::Done)
         }
-        Command::Run(arguments) => run_due(arguments, json),
+        Command::Run(arguments) => run_due_files_command(arguments, json),
         Command::Statement(arguments) => statement::run(arguments),
         Command::Item(arguments) => item::run(arguments, json),
         Command::Erase(arguments) => erase::run(arguments, json),
@@ -247,7 +247,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-fn unknown_file(id: &str) -> Failure {
+fn unknown_payment_file_failure(id: &str) -> Failure {
     Failure::not_found(translate!("cli-batch-no-file-with-message-id-was-submitted", id))
         .with_help(text!("cli-batch-fen-batch-status-lists-submitted-files"))
 }
@@ -266,18 +266,21 @@ pub(crate) fn load_processing_rules(path: Option<&Path>) -> Result<LoadedRules, 
 }
 
 fn progress_bar_for(path: &Path) -> ProgressBar {
-    progress::bytes_bar(text!("cli-common-checking"), fs::metadata(path).map_or(0, |metadata| metadata.len()))
+    progress::bytes_progress_bar(
+        text!("cli-common-checking"),
+        fs::metadata(path).map_or(0, |metadata| metadata.len()),
+    )
 }
 
 /// Displays the progress of an operation on a file.
-fn show_progress(bar: &ProgressBar, step: FileEvent<'_>) {
+fn show_progress(bar: &ProgressBar, step: FileProgressEvent<'_>) {
     match step {
-        FileEvent::Read(bytes) => bar.inc(bytes),
-        FileEvent::Progress(file, progress) => {
+        FileProgressEvent::Read(bytes) => bar.inc(bytes),
+        FileProgressEvent::Progress(file, progress) => {
             bar.set_position(progress.position);
             bar.set_message(output::format_amount_paid(file, progress));
         }
-        FileEvent::NotReplicated(missing) => bar.suspend(|| {
+        FileProgressEvent::NotReplicated(missing) => bar.suspend(|| {
             let error = Failure::unreachable(translate!(
                 "cli-batch-payer-names-and-remittance-information-were-not",
                 missing
@@ -287,13 +290,17 @@ fn show_progress(bar: &ProgressBar, step: FileEvent<'_>) {
     }
 }
 
-fn file_rejected(path: &Path, error: FileStoreError) -> Failure {
+fn file_store_failure(path: &Path, error: FileStoreError) -> Failure {
     match error {
         FileStoreError::Rejected(error) => {
             let failure = Failure::rejected(translate!(
                 "cli-batch-path-rejected-reason",
                 path = path.display(),
-                reason = i18n::payment_error(&i18n::render(&error.location), &error.message, error.reason)
+                reason = i18n::render_payment_file_error(
+                    &i18n::render(&error.location),
+                    &error.message,
+                    error.reason
+                )
             ));
             match error.help {
                 Some(help) => failure.with_help(i18n::render(&help)),
@@ -304,7 +311,7 @@ fn file_rejected(path: &Path, error: FileStoreError) -> Failure {
     }
 }
 
-fn status_failure(status: BatchStatus) -> Failure {
+fn batch_status_failure(status: BatchStatus) -> Failure {
     let failure = Failure::rejected(translate!(
         "cli-batch-not-executed-status",
         status = i18n::rejection_message(status.name()).unwrap_or(status.name())
@@ -322,12 +329,12 @@ fn status_failure(status: BatchStatus) -> Failure {
 /// Converts an error about a file, identified by path or message id, to a command failure.
 fn file_failure(name: &Path, error: PaymentFilesError) -> Failure {
     match error {
-        PaymentFilesError::Store(error) => file_rejected(name, error),
+        PaymentFilesError::Store(error) => file_store_failure(name, error),
         PaymentFilesError::Repeats(repeats) => {
-            file_rejected(name, FileStoreError::Rejected(submit::held_for_repeats(&repeats)))
+            file_store_failure(name, FileStoreError::Rejected(submit::duplicate_payments_error(&repeats)))
         }
-        PaymentFilesError::Rejected(status) => status_failure(status),
-        PaymentFilesError::Unknown => unknown_file(&name.display().to_string()),
+        PaymentFilesError::Rejected(status) => batch_status_failure(status),
+        PaymentFilesError::Unknown => unknown_payment_file_failure(&name.display().to_string()),
         // The caller is not authorised, and nothing was executed.
         PaymentFilesError::Books(LedgerError::Rejected(rejected)) => {
             Failure::rejected(rejected.message).with_code(rejected.code)
@@ -353,7 +360,7 @@ fn payment_files_failure(error: PaymentFilesError) -> Failure {
 }
 
 /// Converts an error about a registered file, which may be stored on another machine, to a command failure.
-fn entry_failure(entry: &BatchEntry, error: PaymentFilesError) -> Failure {
+fn registered_file_failure(entry: &BatchEntry, error: PaymentFilesError) -> Failure {
     let is_not_stored_here = matches!(error, PaymentFilesError::Store(_));
     let failure = file_failure(Path::new(&entry.file.message_id), error);
     if !is_not_stored_here {
@@ -367,7 +374,7 @@ fn find_batch_entry(
     id: &str,
     initiator: Option<&str>,
 ) -> Result<BatchEntry, Failure> {
-    let mut entries = bank.payment_files().by_message_id(Some(id)).map_err(payment_files_failure)?;
+    let mut entries = bank.payment_files().files_by_message_id(Some(id)).map_err(payment_files_failure)?;
     let key = initiator.map(|initiator| FileIds::new(initiator, id).key());
     if let Some(index) = entries.iter().position(|entry| Some(entry.file.key) == key) {
         return Ok(entries.swap_remove(index));
@@ -376,7 +383,7 @@ fn find_batch_entry(
     let mut found = entries
         .into_iter()
         .filter(|entry| initiator.is_none_or(|initiator| initiator == entry.file.initiator));
-    let first = found.next().ok_or_else(|| unknown_file(id))?;
+    let first = found.next().ok_or_else(|| unknown_payment_file_failure(id))?;
     match found.next() {
         None => Ok(first),
         Some(second) => Err(Failure::usage(translate!(
@@ -402,8 +409,9 @@ fn execute_file(
     json: bool,
     moved: Option<Value>,
 ) -> Result<Exit, Failure> {
-    let (started, bar) = (Instant::now(), progress::items_bar(text!("cli-batch-items"), entry.file.items));
-    let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
+    let (started, bar) =
+        (Instant::now(), progress::items_progress_bar(text!("cli-batch-items"), entry.file.items));
+    let on_step = |step: FileProgressEvent<'_>| show_progress(&bar, step);
     let files = bank.payment_files().with_progress(&on_step);
     let outcome =
         files.execute_due_items(entry).and_then(|outcome| Ok((outcome, files.reload_entry(entry)?)));
@@ -413,7 +421,7 @@ fn execute_file(
         Err(error) if error.is_permission_denied() && moved.is_some() => {
             eprintln!("{}", translate!("cli-batch-submitted-but-not-executed-yet", error));
             eprintln!("  {}", text!("cli-batch-user-with-releaser-role-can-execute-it"));
-            let current = files.reload_entry(entry).map_err(|error| entry_failure(entry, error))?;
+            let current = files.reload_entry(entry).map_err(|error| registered_file_failure(entry, error))?;
             print_stdout(&if json {
                 output::format_json_lines(std::slice::from_ref(&current))
             } else {
@@ -421,19 +429,19 @@ fn execute_file(
             })?;
             return Ok(Exit::Done);
         }
-        outcome => outcome.map_err(|error| entry_failure(entry, error))?,
+        outcome => outcome.map_err(|error| registered_file_failure(entry, error))?,
     };
     let seconds = started.elapsed().as_secs_f64();
     let text = if json {
-        output::format_run_as_json(&current, outcome.as_ref(), seconds, moved)
+        output::format_file_run_json(&current, outcome.as_ref(), seconds, moved)
     } else {
-        output::format_run_summary(&current, outcome.as_ref(), seconds, &bank.arguments)
+        output::format_file_run_summary(&current, outcome.as_ref(), seconds, &bank.arguments)
     };
     print_stdout(&text)?;
     Ok(if current.progress.refused > 0 { Exit::Rejected } else { Exit::Done })
 }
 
-fn run_result(arguments: &ResultArguments) -> Result<Exit, Failure> {
+fn run_result_command(arguments: &BatchResultArguments) -> Result<Exit, Failure> {
     let bank = arguments.place.open_existing()?;
     let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     write_result(&bank, &entry, arguments.format, arguments.out.as_deref())?;
@@ -449,7 +457,7 @@ fn write_result(
     write_atomically(out, |out| {
         bank.payment_files()
             .write_report(entry, format.into(), out)
-            .map_err(|error| entry_failure(entry, error))
+            .map_err(|error| registered_file_failure(entry, error))
     })
 }
 
@@ -473,25 +481,26 @@ pub(crate) fn write_atomically(
     written
 }
 
-fn run_due(arguments: &RunDueArguments, json: bool) -> Result<Exit, Failure> {
+fn run_due_files_command(arguments: &RunDueFilesArguments, json: bool) -> Result<Exit, Failure> {
     let bank = arguments.place.open_existing()?;
-    let (exit, _next_on) = run_files(&bank, &load_processing_rules(arguments.rules.as_deref())?, json)?;
+    let (exit, _next_on) =
+        execute_due_payment_files(&bank, &load_processing_rules(arguments.rules.as_deref())?, json)?;
     Ok(exit)
 }
 
 /// Executes the standing instructions and locally stored files that are due on the business date. Returns
 /// whether anything was rejected or skipped, and the next day on which something is due. A file that is
 /// stored on another machine or cannot be resumed is reported and skipped, so it does not block the others.
-pub(crate) fn run_files(
+pub(crate) fn execute_due_payment_files(
     bank: &LedgerWithPaymentFiles,
     rules: &LoadedRules,
     json: bool,
 ) -> Result<(Exit, Option<BusinessDate>), Failure> {
     let mut exit = Exit::Done;
-    let next_on = bank.payment_files().for_each_due(rules, |due| {
+    let next_on = bank.payment_files().for_each_due_file(rules, |due| {
         let entry = match due {
-            DueWork::File(entry) => entry,
-            DueWork::Unauthorised(error) => {
+            DuePaymentWork::File(entry) => entry,
+            DuePaymentWork::Unauthorised(error) => {
                 eprintln!("{}", translate!("cli-batch-due-standing-instructions-were-skipped", error));
                 eprintln!("  {}", text!("cli-batch-user-with-releaser-role-can-execute-them"));
                 exit = Exit::Rejected;

@@ -28,7 +28,7 @@ use std::time::Duration;
 
 /// The highest number of clients that get their own connections by default. More could exceed the limits on a
 /// node's connections and on open files.
-const OWN_CONNECTIONS_MAX: u32 = 256;
+const DEDICATED_CONNECTIONS_MAX: u32 = 256;
 
 /// Run a load test: measure a ledger, then verify its contents.
 #[derive(Args, Debug)]
@@ -287,7 +287,7 @@ impl Arguments {
             },
             own_connections: self
                 .connections
-                .map_or(defaults.own_connections && all_clients <= OWN_CONNECTIONS_MAX, |name| {
+                .map_or(defaults.own_connections && all_clients <= DEDICATED_CONNECTIONS_MAX, |name| {
                     name == ConnectionSharing::Own
                 }),
             fields: if self.fields == Some(TransferFieldsMode::Zero) {
@@ -340,7 +340,7 @@ impl Arguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if arguments.scenario == ScenarioName::Compare {
-        return compare_two(arguments);
+        return compare_two_reports(arguments);
     }
     if let Some(path) = arguments.reports.first() {
         return Err(Failure::usage(format!("{}: only `compare` reads reports", path.display()))
@@ -378,21 +378,21 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let external = ExternalCluster { addresses: &arguments.endpoint, certificates, client: &client };
     let external = (!arguments.endpoint.is_empty()).then_some(external);
     let report = scenario::run(&plan, RunHost { program: &program, external }, &bar);
-    bar.clear_bar();
+    bar.clear_progress_bar();
     let report = report.map_err(|error| load_error_to_failure(&error))?;
-    write_page(arguments.report.as_deref(), || html::render_report_page(&report))?;
+    write_html_report(arguments.report.as_deref(), || html::render_report_page(&report))?;
     print_stdout(&format_report(&report, json)?)?;
     Ok(if report.verified { Exit::Done } else { Exit::Rejected })
 }
 
-fn write_page(path: Option<&Path>, page: impl FnOnce() -> String) -> Result<(), Failure> {
+fn write_html_report(path: Option<&Path>, page: impl FnOnce() -> String) -> Result<(), Failure> {
     let Some(path) = path else { return Ok(()) };
     std::fs::write(path, page())
         .map_err(|error| Failure::unreachable(format!("{}: cannot be written: {error}", path.display())))
 }
 
 /// Compares two reports side by side.
-fn compare_two(arguments: &Arguments) -> Result<Exit, Failure> {
+fn compare_two_reports(arguments: &Arguments) -> Result<Exit, Failure> {
     let [first, second] = &arguments.reports[..] else {
         return Err(Failure::usage("`compare` takes two reports").with_help(
             "fen bench transfers --json > before.json; fen bench compare before.json after.json",
@@ -401,7 +401,7 @@ fn compare_two(arguments: &Arguments) -> Result<Exit, Failure> {
     let read = |path: &Path| compare::read(path).map_err(|error| load_error_to_failure(&error));
     let (first, second) = (read(first)?, read(second)?);
     compare::check_comparable(&first, &second).map_err(|error| load_error_to_failure(&error))?;
-    write_page(arguments.report.as_deref(), || html::comparison_page(&first, &second))?;
+    write_html_report(arguments.report.as_deref(), || html::comparison_page(&first, &second))?;
     print_stdout(&compare::format_comparison(&first, &second))?;
     Ok(Exit::Done)
 }
@@ -420,7 +420,7 @@ fn format_report(report: &RunReport, json: bool) -> Result<String, Failure> {
 fn connect(addresses: &[String], certificates: Option<&Path>) -> Result<Client, LoadError> {
     let reach = ClusterArgs::new(addresses.to_vec(), certificates.map(Path::to_path_buf));
     let options =
-        reach.options_for_long_work().map_err(|failure| LoadError::Parameter(failure.to_string()))?;
+        reach.options_for_long_job().map_err(|failure| LoadError::Parameter(failure.to_string()))?;
     Ok(Client::new(addresses, options)?)
 }
 
@@ -448,12 +448,12 @@ pub(crate) fn load_error_to_failure(error: &LoadError) -> Failure {
 struct StepProgress(Mutex<Option<ProgressBar>>);
 
 impl StepProgress {
-    fn lock_bar(&self) -> MutexGuard<'_, Option<ProgressBar>> {
+    fn lock_progress_bar(&self) -> MutexGuard<'_, Option<ProgressBar>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn clear_bar(&self) {
-        if let Some(bar) = self.lock_bar().take() {
+    fn clear_progress_bar(&self) {
+        if let Some(bar) = self.lock_progress_bar().take() {
             bar.finish_and_clear();
         }
     }
@@ -461,12 +461,12 @@ impl StepProgress {
 
 impl ProgressWatch for StepProgress {
     fn step(&self, name: &'static str, total: u64) {
-        self.clear_bar();
-        *self.lock_bar() = Some(progress::items_bar(name, total));
+        self.clear_progress_bar();
+        *self.lock_progress_bar() = Some(progress::items_progress_bar(name, total));
     }
 
     fn done(&self, count: u64) {
-        if let Some(bar) = &*self.lock_bar() {
+        if let Some(bar) = &*self.lock_progress_bar() {
             bar.inc(count);
         }
     }

@@ -9,7 +9,7 @@ use crate::print;
 use clap::Args;
 use fen_api::{ClientOptions, Network};
 use fen_connection::Connection;
-use fen_export::Address;
+use fen_export::LedgerAddress;
 use std::path::Path;
 use std::sync::{Arc, Once};
 use std::time::Duration;
@@ -22,7 +22,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
 #[command(mut_arg("data", |data| data.required_unless_present("endpoint")))]
 pub(crate) struct LedgerArguments {
     #[command(flatten)]
-    address: Address,
+    address: LedgerAddress,
 }
 
 /// The location of a ledger.
@@ -34,12 +34,12 @@ pub(crate) enum LedgerLocation<'a> {
 }
 
 /// Connects to a cluster with the given request timeout.
-pub(crate) fn cluster_with_timeout(reach: &ClusterArgs, timeout: Duration) -> Result<Network, Failure> {
+pub(crate) fn connect_with_timeout(reach: &ClusterArgs, timeout: Duration) -> Result<Network, Failure> {
     connect_with_options(reach, &reach.options_with_timeout(timeout)?)
 }
 
-/// Like [`cluster_with_timeout`], but account lookups show one point in time across shards.
-pub(crate) fn cluster_with_snapshot_reads(
+/// Like [`connect_with_timeout`], but account lookups show one point in time across shards.
+pub(crate) fn connect_with_snapshot_reads(
     reach: &ClusterArgs,
     timeout: Duration,
 ) -> Result<Network, Failure> {
@@ -47,44 +47,45 @@ pub(crate) fn cluster_with_snapshot_reads(
     let connect = || {
         reach
             .connect(options.clone())
-            .map(|client| client.with_stale_callback(warn_stale).with_snapshot_reads())
+            .map(|client| client.with_stale_callback(warn_stale_standby_data).with_snapshot_reads())
     };
     Network::reach(1, connect).map_err(crate::connect::client_failure)
 }
 
 fn connect_with_options(reach: &ClusterArgs, options: &ClientOptions) -> Result<Network, Failure> {
-    let connect = || reach.connect(options.clone()).map(|client| client.with_stale_callback(warn_stale));
+    let connect =
+        || reach.connect(options.clone()).map(|client| client.with_stale_callback(warn_stale_standby_data));
     Network::reach(1, connect).map_err(crate::connect::client_failure)
 }
 
 /// Warns once that a standby's data is stale, so that it is not mistaken for current.
-fn warn_stale(age: Duration) {
-    static WARNED: Once = Once::new();
+fn warn_stale_standby_data(age: Duration) {
+    static STALE_WARNING_ONCE: Once = Once::new();
     let seconds = age.as_millis().div_ceil(1_000);
-    WARNED.call_once(|| {
+    STALE_WARNING_ONCE.call_once(|| {
         eprintln!("fen: {}", translate!("cli-common-this-site-is-standby", seconds));
     });
 }
 
 /// Connects to a cluster for potentially slow queries.
 pub(crate) fn connect_to_cluster(reach: &ClusterArgs) -> Result<Network, Failure> {
-    cluster_with_timeout(reach, REQUEST_TIMEOUT)
+    connect_with_timeout(reach, REQUEST_TIMEOUT)
 }
 
 /// Connects to a cluster for a long job of many commands that must survive leader changes.
-pub(crate) fn cluster_for_long_work(reach: &ClusterArgs) -> Result<Network, Failure> {
-    connect_with_options(reach, &reach.options_for_long_work()?)
+pub(crate) fn connect_for_long_job(reach: &ClusterArgs) -> Result<Network, Failure> {
+    connect_with_options(reach, &reach.options_for_long_job()?)
 }
 
 /// For commands whose ledger is optional, once one is specified.
-impl From<Address> for LedgerArguments {
-    fn from(address: Address) -> Self {
+impl From<LedgerAddress> for LedgerArguments {
+    fn from(address: LedgerAddress) -> Self {
         Self { address }
     }
 }
 
 /// Returns the connection settings for the specified cluster.
-pub(crate) fn cluster_args(address: &Address) -> ClusterArgs {
+pub(crate) fn cluster_args(address: &LedgerAddress) -> ClusterArgs {
     ClusterArgs::new(address.endpoint.clone(), address.certificates.clone())
 }
 

@@ -64,7 +64,7 @@ enum Command {
     Seed(seed::SeedArguments),
     Archive(archive::LogArchiveArguments),
     RecoverShard(recover_shard::RecoverShardArguments),
-    Follow(sites::FollowArguments),
+    Follow(sites::FollowPrimaryArguments),
     Promote(sites::promote::PromoteStandbyArguments),
     Fence(sites::fence::FenceSiteArguments),
     Switchover(sites::switchover::SwitchoverArguments),
@@ -112,7 +112,7 @@ struct AddNodeArguments {
     #[arg(value_name = "CONFIG")]
     config: PathBuf,
     #[command(flatten)]
-    watch: WatchArguments,
+    watch: ClusterChangeArguments,
 }
 
 /// Replace a lost node by a new one, which takes over all of its replicas.
@@ -130,7 +130,7 @@ struct ReplaceNodeArguments {
     #[arg(value_name = "CONFIG")]
     config: PathBuf,
     #[command(flatten)]
-    watch: WatchArguments,
+    watch: ClusterChangeArguments,
 }
 
 /// Move all leaderships away from a node before it is stopped for a while.
@@ -174,7 +174,7 @@ struct RemoveNodeArguments {
     #[arg(long)]
     node: u64,
     #[command(flatten)]
-    watch: WatchArguments,
+    watch: ClusterChangeArguments,
 }
 
 /// Change a node's addresses.
@@ -189,7 +189,7 @@ struct MoveNodeArguments {
     #[arg(value_name = "CONFIG")]
     config: PathBuf,
     #[command(flatten)]
-    watch: WatchArguments,
+    watch: ClusterChangeArguments,
 }
 
 /// Move a shard's replica to another node.
@@ -207,7 +207,7 @@ struct MoveReplicaArguments {
     #[arg(long)]
     to: u64,
     #[command(flatten)]
-    watch: WatchArguments,
+    watch: ClusterChangeArguments,
 }
 
 /// Add a shard, which takes over half of another shard's customers. All other customers are served as usual.
@@ -225,7 +225,7 @@ struct AddShardArguments {
     #[arg(long, default_value_t = 0, hide_default_value = true)]
     from: u32,
     #[command(flatten)]
-    watch: WatchArguments,
+    watch: ClusterChangeArguments,
 }
 
 /// Finish an upgrade: enable the new release's rules once all nodes run it.
@@ -242,12 +242,12 @@ struct UpgradeClusterArguments {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     to: Option<u16>,
     #[command(flatten)]
-    watch: WatchArguments,
+    watch: ClusterChangeArguments,
 }
 
 /// The cluster, and whether to wait for the change.
 #[derive(Args, Debug)]
-struct WatchArguments {
+struct ClusterChangeArguments {
     #[command(flatten)]
     reach: ClusterArgs,
     /// Return once the change is stored, without waiting until it is complete.
@@ -302,13 +302,25 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let node = read_node_entry(&add.config)?;
             let text = format!("node {} has joined", node.id);
             let change = async |client: &Client| client.add_node(node).await;
-            membership_change::apply_change(&add.watch.reach, add.watch.detach, json, &text, change)?;
+            membership_change::apply_membership_change(
+                &add.watch.reach,
+                add.watch.detach,
+                json,
+                &text,
+                change,
+            )?;
         }
         Command::ReplaceNode(replace) => {
             let (lost, node) = (replace.lost, read_node_entry(&replace.config)?);
             let text = format!("node {} has replaced node {lost}", node.id);
             let change = async |client: &Client| client.replace_node(lost, node).await;
-            membership_change::apply_change(&replace.watch.reach, replace.watch.detach, json, &text, change)?;
+            membership_change::apply_membership_change(
+                &replace.watch.reach,
+                replace.watch.detach,
+                json,
+                &text,
+                change,
+            )?;
         }
         Command::Drain(drain) => drain::drain_node(&drain.reach, drain.node, json)?,
         Command::Restart(options) => restart::restart_nodes(&options.reach, options.node, json)?,
@@ -316,7 +328,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let node = remove.node;
             let text = format!("node {node} has left the cluster: stop it");
             let change = async |client: &Client| client.remove_node(node).await;
-            membership_change::apply_change(&remove.watch.reach, remove.watch.detach, json, &text, change)?;
+            membership_change::apply_membership_change(
+                &remove.watch.reach,
+                remove.watch.detach,
+                json,
+                &text,
+                change,
+            )?;
         }
         Command::MoveNode(move_node) => {
             let node = read_node_entry(&move_node.config)?;
@@ -324,13 +342,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             // If the moved node is a leader, the others cannot reach it yet, so contact it first.
             let reach = move_node.watch.reach.with_preferred_node(&node.client_address);
             let change = async |client: &Client| client.move_node(node).await;
-            membership_change::apply_change(&reach, move_node.watch.detach, json, &text, change)?;
+            membership_change::apply_membership_change(&reach, move_node.watch.detach, json, &text, change)?;
         }
         Command::MoveReplica(move_replica) => {
             let MoveReplicaArguments { group, from, to, watch } = move_replica;
             let text = format!("shard {group} has moved from node {from} to node {to}");
             let change = async |client: &Client| client.move_replica(*group, *from, *to).await;
-            membership_change::apply_change(&watch.reach, watch.detach, json, &text, change)?;
+            membership_change::apply_membership_change(&watch.reach, watch.detach, json, &text, change)?;
         }
         Command::Rebalance(options) => rebalance::run(options, json)?,
         Command::AddShard(options) => split::add_shard(options, json)?,
@@ -344,13 +362,19 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Upgrade(upgrade) => {
             let text = "the newest version that all nodes support is now active";
             let change = async |client: &Client| client.upgrade(upgrade.to).await;
-            membership_change::apply_change(&upgrade.watch.reach, upgrade.watch.detach, json, text, change)?;
+            membership_change::apply_membership_change(
+                &upgrade.watch.reach,
+                upgrade.watch.detach,
+                json,
+                text,
+                change,
+            )?;
         }
         Command::Issue(options) => certificates::run_issue(options, json)?,
         Command::Revoke(options) => certificates::run_revoke(options, json)?,
         Command::Backup(options) => backup::back_up(options, json)?,
         Command::Restore(options) => backup::restore(options, json)?,
-        Command::Archive(options) => archive::show_restorable_span(options, json)?,
+        Command::Archive(options) => archive::show_restorable_time_range(options, json)?,
         Command::RecoverShard(options) => recover_shard::run(options, json)?,
         Command::Follow(options) => sites::restore_standby_site(options, json)?,
         Command::Promote(options) => sites::promote::run(options, json)?,

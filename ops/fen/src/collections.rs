@@ -45,7 +45,7 @@ principal and interest received in a month, as a share of what fell due in it fo
     /// Show arrears and write-offs of each month's new loans, by months on book.
     #[command(after_help = "Examples:
   fen collections vintages --by product --data ./books")]
-    Vintages(reports::BreakdownArguments),
+    Vintages(reports::PortfolioBreakdownArguments),
 }
 
 /// Runs the command.

@@ -13,12 +13,12 @@ use std::time::Duration;
 static TOKEN_FILE: OnceLock<PathBuf> = OnceLock::new();
 
 /// The reason for a request, shown to the approver if one is needed.
-static REASON: OnceLock<String> = OnceLock::new();
+static APPROVAL_REQUEST_REASON: OnceLock<String> = OnceLock::new();
 
 /// Sets the reason that all connections send with their requests.
-pub(crate) fn set_reason(reason: Option<String>) {
+pub(crate) fn set_approval_request_reason(reason: Option<String>) {
     if let Some(reason) = reason {
-        let _already_set = REASON.set(reason);
+        let _already_set = APPROVAL_REQUEST_REASON.set(reason);
     }
 }
 
@@ -91,7 +91,7 @@ impl ClusterArgs {
         let security = self
             .certificates
             .as_deref()
-            .map(|dir| ClientSecurity::load(dir, fen_net::NODES_NAME, false))
+            .map(|dir| ClientSecurity::load(dir, fen_net::SHARED_NODE_DNS_NAME, false))
             .transpose();
         let security = security.map_err(|error| Failure::unreachable(error.to_string()))?;
         let options = ClientOptions { security, ..ClientOptions::default() }.with_timeout(DEFAULT_TIMEOUT);
@@ -99,7 +99,7 @@ impl ClusterArgs {
     }
 
     /// Returns options for work that must survive leader changes and node restarts.
-    pub(crate) fn options_for_long_work(&self) -> Result<ClientOptions, Failure> {
+    pub(crate) fn options_for_long_job(&self) -> Result<ClientOptions, Failure> {
         let security = self.certificates.as_deref().map(load_security).transpose()?;
         Ok(ClientOptions { patience: LONG_JOB_TIMEOUT, attempt: LONG_JOB_ATTEMPT_TIMEOUT, security })
     }
@@ -108,7 +108,7 @@ impl ClusterArgs {
     pub(crate) fn connect(&self, options: ClientOptions) -> Result<Client, ClientError> {
         let client = Client::with_token(load_bearer_token()?, &self.endpoint, options)?
             .with_unreachable_timeout(FIRST_RESPONSE_TIMEOUT);
-        if let Some(reason) = REASON.get() { client.with_reason(reason) } else { Ok(client) }
+        if let Some(reason) = APPROVAL_REQUEST_REASON.get() { client.with_reason(reason) } else { Ok(client) }
     }
 
     /// Creates a separate client for each address.
@@ -127,7 +127,7 @@ impl ClusterArgs {
         let security = self
             .certificates
             .as_deref()
-            .map(|dir| ClientSecurity::load(dir, fen_net::NODES_NAME, token.is_some()));
+            .map(|dir| ClientSecurity::load(dir, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
         let security = security.transpose().map_err(|error| ClientError::Setup(error.to_string()))?;
         let options = ClientOptions { patience: PROBE_TIMEOUT, attempt: PROBE_TIMEOUT, security };
         Client::with_token(token, &[address.to_owned()], options)
@@ -149,7 +149,7 @@ impl ClusterArgs {
 
 fn load_security(dir: &Path) -> Result<ClientSecurity, Failure> {
     let has_token = load_bearer_token().map_err(client_failure)?.is_some();
-    ClientSecurity::load(dir, fen_net::NODES_NAME, has_token).map_err(|error| {
+    ClientSecurity::load(dir, fen_net::SHARED_NODE_DNS_NAME, has_token).map_err(|error| {
         Failure::unreachable(error.to_string())
             .with_help(text!("cli-connect-specify-directory-that-contains-authority-pem"))
     })

@@ -6,13 +6,13 @@ use crate::print::{self, Column};
 use clap::Args;
 use fen_loadgen::RunReport;
 use fen_loadgen::aging::AgingReport;
-use fen_loadgen::capacity::{Capacity, CostLine, Mean};
+use fen_loadgen::capacity::{Capacity, LinearShardCost, MeanMetric};
 use fen_loadgen::charts::format_axis_label;
-use fen_loadgen::cost::{AccountLoad, calculate_cost_with_load, read_prices, read_report};
 use fen_loadgen::cost::{
-    Assumption, BankScale, Cost, EXCLUDED_COSTS, Prices, calculate_cost, costs_by_bank_size,
+    Cost, CostAtBankSize, EXCLUDED_COSTS, InputSensitivity, Prices, calculate_cost, costs_by_bank_size,
     input_sensitivities,
 };
+use fen_loadgen::cost::{ExtraAccountResources, calculate_cost_with_load, read_prices, read_report};
 use fen_loadgen::measure::to_f64;
 use fen_loadgen::scale::ScaleReport;
 use fen_loadgen::sizing::{Sizing, calculate_sizing};
@@ -22,7 +22,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 /// The known cost of a digital bank's core system, in yuan per account and year.
-const REFERENCE_YUAN: f64 = 2.0;
+const REFERENCE_YUAN_PER_ACCOUNT_YEAR: f64 = 2.0;
 
 /// Calculate the cost per account and year from load tests and a price list.
 #[derive(Args, Debug)]
@@ -71,7 +71,7 @@ const PAYMENTS_PER_DAY: [u64; 3] = [1_000_000, 10_000_000, 100_000_000];
 #[derive(Serialize)]
 struct LendingCost {
     open_loans_per_account: f64,
-    per_account: AccountLoad,
+    per_account: ExtraAccountResources,
     cost: Cost,
     reference_yuan: f64,
 }
@@ -82,10 +82,10 @@ struct CostJson<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     with_loans: Option<&'a LendingCost>,
     capacity: &'a Capacity,
-    scales: &'a [BankScale],
+    scales: &'a [CostAtBankSize],
     room: &'a [Sizing],
     prices: &'a Prices,
-    assumptions: &'a [Assumption],
+    assumptions: &'a [InputSensitivity],
     commit: &'a str,
     not_counted: [&'static str; 8],
 }
@@ -128,9 +128,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         print_stdout(&(line + "\n"))?;
     } else {
         let mut page = format_summary(&prices, &cost, commit);
-        page.extend(with_loans.iter().map(|lending| format_lending(&prices, lending)));
-        page.push_str(&format_model(&capacity));
-        page.push_str(&format_scales(&scales));
+        page.extend(with_loans.iter().map(|lending| format_lending_cost(&prices, lending)));
+        page.push_str(&format_capacity_model(&capacity));
+        page.push_str(&format_bottlenecks_by_bank_size(&scales));
         page.push_str(&format_capacity_plan(&plans));
         page.push_str(&format_assumptions(&assumptions));
         print_stdout(&page)?;
@@ -145,14 +145,19 @@ fn lending_cost(
 ) -> Result<Option<LendingCost>, Failure> {
     let Some(path) = &arguments.aging else { return Ok(None) };
     let open_loans_per_account = f64::from(arguments.open_loans) / 100.0;
-    let load =
-        AgingReport::read(path).and_then(|report| report.account_load(open_loans_per_account, &prices.usage));
+    let load = AgingReport::read(path)
+        .and_then(|report| report.extra_resources_per_account(open_loans_per_account, &prices.usage));
     let per_account = load.map_err(|error| load_error_to_failure(&error))?;
     let cost = calculate_cost_with_load(capacity, prices, &per_account);
-    Ok(Some(LendingCost { open_loans_per_account, per_account, cost, reference_yuan: REFERENCE_YUAN }))
+    Ok(Some(LendingCost {
+        open_loans_per_account,
+        per_account,
+        cost,
+        reference_yuan: REFERENCE_YUAN_PER_ACCOUNT_YEAR,
+    }))
 }
 
-fn format_lending(prices: &Prices, lending: &LendingCost) -> String {
+fn format_lending_cost(prices: &Prices, lending: &LendingCost) -> String {
     let (usage, load, cost) = (&prices.usage, &lending.per_account, &lending.cost);
     let lines = [
         format!("\nWith microloans: {} yuan per account and year", format_yuan(cost.yuan_per_account_year)),
@@ -179,9 +184,9 @@ fn format_lending(prices: &Prices, lending: &LendingCost) -> String {
             cost.nodes_for_processor
         ),
         format!(
-            "{:.1} % of the {REFERENCE_YUAN} yuan published for an entire core system, which also pays for what is \
+            "{:.1} % of the {REFERENCE_YUAN_PER_ACCOUNT_YEAR} yuan published for an entire core system, which also pays for what is \
              listed under \"Not included\"; the tables below are without loans",
-            cost.yuan_per_account_year / REFERENCE_YUAN * 100.0
+            cost.yuan_per_account_year / REFERENCE_YUAN_PER_ACCOUNT_YEAR * 100.0
         ),
     ];
     lines.join("\n  ") + "\n"
@@ -201,7 +206,7 @@ fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
         format_yuan(cost.disk_yuan),
         format_yuan(cost.network_yuan),
     );
-    let share = cost.yuan_per_account_year / REFERENCE_YUAN * 100.0;
+    let share = cost.yuan_per_account_year / REFERENCE_YUAN_PER_ACCOUNT_YEAR * 100.0;
     let lines = [
         format!(
             "{:.0} nodes ({}): memory requires {:.2}, the peak hour {:.2}, and history would fill \
@@ -221,7 +226,7 @@ fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
             cost.disk_gigabytes, cost.object_gigabytes
         ),
         format!(
-            "compared with the {REFERENCE_YUAN} yuan that a digital bank pays for its entire core \
+            "compared with the {REFERENCE_YUAN_PER_ACCOUNT_YEAR} yuan that a digital bank pays for its entire core \
              system, the core ledger's hardware share would be {share:.1} %"
         ),
         format!("prices: {} ({})", prices.source, prices.date),
@@ -234,14 +239,14 @@ fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
 }
 
 /// Formats the capacity model, one line per metric.
-fn format_model(capacity: &Capacity) -> String {
+fn format_capacity_model(capacity: &Capacity) -> String {
     let (shards_min, shards_max) = capacity.shards;
     let mut out = format!(
         "\nResource usage per replica, from {} runs with {shards_min} to {shards_max} shards and {} \
          to {} accounts\n",
         capacity.runs, capacity.accounts.0, capacity.accounts.1
     );
-    let line = |name: &str, line: CostLine, unit: f64| {
+    let line = |name: &str, line: LinearShardCost, unit: f64| {
         let deviation = format!("{:.0} %", line.farthest * 100.0);
         vec![
             name.to_owned(),
@@ -250,7 +255,7 @@ fn format_model(capacity: &Capacity) -> String {
             deviation,
         ]
     };
-    let mean = |name: &str, mean: Mean| {
+    let mean = |name: &str, mean: MeanMetric| {
         let range = format!("{} to {}", format_axis_label(mean.least), format_axis_label(mean.most));
         vec![name.to_owned(), format_axis_label(mean.mean), "-".to_owned(), range]
     };
@@ -273,7 +278,7 @@ fn format_model(capacity: &Capacity) -> String {
 }
 
 /// Formats the table of which resource is exhausted first as the bank grows.
-fn format_scales(scales: &[BankScale]) -> String {
+fn format_bottlenecks_by_bank_size(scales: &[CostAtBankSize]) -> String {
     let columns = [
         Column::Number("accounts"),
         Column::Number("nodes"),
@@ -296,7 +301,7 @@ fn format_scales(scales: &[BankScale]) -> String {
 }
 
 /// Formats a number of days and the date on which they end.
-fn days_and_end_date(days: f64) -> [String; 2] {
+fn format_days_and_end_date(days: f64) -> [String; 2] {
     const CENTURY_DAYS: f64 = 36_525.0;
     let time = jiff::SignedDuration::try_from_secs_f64(days * 86_400.0).ok().filter(|_| days < CENTURY_DAYS);
     match time.and_then(|time| jiff::Zoned::now().checked_add(time).ok()) {
@@ -324,12 +329,12 @@ fn format_capacity_plan(plans: &[Sizing]) -> String {
             plan.disk_gigabytes_per_day,
             plan.nodes,
         ];
-        values.map(format_axis_label).into_iter().chain(days_and_end_date(plan.disk_days)).collect()
+        values.map(format_axis_label).into_iter().chain(format_days_and_end_date(plan.disk_days)).collect()
     });
     format!("\nCapacity planning, all replicas\n{}", print::render_table(&columns, rows))
 }
 
-fn format_assumptions(assumptions: &[Assumption]) -> String {
+fn format_assumptions(assumptions: &[InputSensitivity]) -> String {
     let columns = [Column::Text("assumption"), Column::Number("value"), Column::Number("yuan, if doubled")];
     let rows = assumptions.iter().map(|assumption| {
         vec![assumption.name.to_owned(), format_axis_label(assumption.value), format_yuan(assumption.doubled)]

@@ -8,7 +8,7 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::parse_id_or_iban;
-use crate::loan::{LoanResponse, format_price};
+use crate::loan::{LoanResponse, format_rate_and_annual_cost};
 use crate::microfinance::takings::format_takings_loans;
 use crate::order::{parse_amount, submit_account_action};
 use crate::print::{self, Column};
@@ -53,7 +53,7 @@ pub(crate) struct Arguments {
     #[arg(value_name = "CUSTOMER", required = true, value_parser = parse_id_or_iban)]
     customer: Option<u128>,
     #[command(flatten)]
-    details: file::DetailOptions,
+    details: file::CustomerDetailOptions,
     #[command(flatten)]
     changes: CustomerChangeArguments,
     #[command(flatten)]
@@ -131,7 +131,7 @@ impl CustomerChangeArguments {
         }
         let before = stored_or_default_record(current)?;
         let mut record = CustomerRecord {
-            state: self.state.as_deref().map_or(Ok(before.state), parse_state)?,
+            state: self.state.as_deref().map_or(Ok(before.state), parse_customer_state)?,
             level: self.level.unwrap_or(before.level),
             shares_facts: self.shares_facts.unwrap_or(before.shares_facts),
             reference: self.reference.unwrap_or(before.reference),
@@ -163,7 +163,7 @@ impl CustomerChangeArguments {
     }
 }
 
-fn parse_state(name: &str) -> Result<CustomerState, Failure> {
+fn parse_customer_state(name: &str) -> Result<CustomerState, Failure> {
     CustomerState::from_name(name).ok_or_else(|| {
         let known: Vec<&str> = CustomerState::ALL.iter().map(|state| state.name()).collect();
         input::field_error("state", format!("must be one of {}", known.join(", "))).into()
@@ -176,7 +176,7 @@ fn stored_or_default_record(current: Option<&CustomerResponse>) -> Result<Custom
         current.and_then(field).map(|minor| Amount::new(minor.0))
     };
     Ok(CustomerRecord {
-        state: current.map_or(Ok(CustomerState::Active), |current| parse_state(&current.state))?,
+        state: current.map_or(Ok(CustomerState::Active), |current| parse_customer_state(&current.state))?,
         level: current.map_or(0, |current| current.level),
         ledger: LedgerCode::new(current.map_or(0, |current| current.ledger)),
         day_max: limit(|current| current.day_max),
@@ -196,7 +196,7 @@ pub(crate) fn customer_file_of_ledger(books: &LedgerArguments) -> Result<Arc<dyn
 }
 
 /// Returns the agreements on the given accounts.
-fn account_agreements(
+fn fetch_account_agreements(
     connection: &dyn Connection,
     accounts: &[Account],
 ) -> Result<Vec<Option<AgreementsResponse>>, Failure> {
@@ -246,19 +246,19 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return Err(Failure::not_found(translate!("cli-customer-customer-does-not-exist", customer))
             .with_help(text!("cli-customer-fen-search-accounts-lists-accounts")));
     }
-    let mut rules = account_agreements(connection.as_ref(), &accounts)?;
+    let mut rules = fetch_account_agreements(connection.as_ref(), &accounts)?;
     if let Some(record) = arguments.changes.apply_to(find_customer_record(&rules), &accounts)? {
         if arguments.changes.state.as_deref() == Some("closed") {
             // A closed customer can neither pay nor be paid, so any balance or debt would remain forever.
             if let Some(unsettled_item) =
                 customer::first_unsettled_obligation(connection.as_ref(), &accounts)?
             {
-                return Err(file::unsettled_failure(&unsettled_item)
+                return Err(file::unsettled_obligation_failure(&unsettled_item)
                     .with_help(text!("cli-customer-settle-balance-first")));
             }
         }
         store_record(connection.as_ref(), &accounts, &record)?;
-        rules = account_agreements(connection.as_ref(), &accounts)?;
+        rules = fetch_account_agreements(connection.as_ref(), &accounts)?;
     }
     let deposits =
         connection.run_report(report_query::Deposits(accounts.iter().map(|account| account.id).collect()))?;
@@ -345,7 +345,7 @@ impl CustomerReport {
             Some(format!("{} {}", print::unsigned_money(ledger, minor?.0), print::currency(ledger)))
         };
         let fields = [
-            (text!("cli-common-state"), Some(i18n::customer_state(&record.state).to_owned())),
+            (text!("cli-common-state"), Some(i18n::translate_customer_state(&record.state).to_owned())),
             (text!("cli-customer-identification-level"), Some(record.level.to_string())),
             (text!("cli-customer-daily-payment-limit"), money(record.day_max)),
             (text!("cli-customer-paid-today"), money(record.day_max.and(Some(record.paid_today)))),
@@ -453,7 +453,7 @@ impl CustomerReport {
                 parse_id_or_iban(&loan.id).map_or_else(|_| loan.id.clone(), print::format_id),
                 loan.product_id.clone(),
                 i18n::display_name(&loan.state),
-                format_price(loan).unwrap_or_default(),
+                format_rate_and_annual_cost(loan).unwrap_or_default(),
                 money(loan.drawn.0),
                 money(loan.balances.principal.0),
                 money(loan.overdue.total().0),

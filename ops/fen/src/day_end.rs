@@ -1,6 +1,6 @@
 //! `fen day-end`: closes business days in chunks, and shows the last closed day.
 
-use crate::batch::{self, BatchLocation, LedgerWithPaymentFiles, run_files};
+use crate::batch::{self, LedgerWithPaymentFiles, PaymentFilesLocation, execute_due_payment_files};
 use crate::books::LedgerArguments;
 use crate::calendar;
 use crate::confirm;
@@ -68,7 +68,7 @@ enum DayEndCommand {
 }
 
 #[derive(Serialize)]
-struct RunJson<'a> {
+struct DayEndResultJson<'a> {
     status: &'a str,
     business_date: String,
     loans: u64,
@@ -80,7 +80,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
         DayEndCommand::Run { through, books, files, rules } => {
             let rules = batch::load_processing_rules(rules.as_deref())?;
-            let location = BatchLocation::from(books.clone()).with_files_directory(files.clone());
+            let location = PaymentFilesLocation::from(books.clone()).with_files_directory(files.clone());
             // With an explicit date, this may be the first command on a new ledger.
             let bank = if through.is_some() { location.open() } else { location.open_existing() };
             close_business_days(&bank?, &rules, *through, json)
@@ -125,9 +125,10 @@ fn close_business_days(
     }
     let first = status.business_date.map_or(through.get(), BusinessDate::get);
     let days = |until: BusinessDate| u64::try_from(until.get() - first).unwrap_or(0);
-    let progress = progress::items_bar(text!("cli-day-end-day-end"), days(through) + 1);
+    let progress = progress::items_progress_bar(text!("cli-day-end-day-end"), days(through) + 1);
     let mut totals = (0_u64, 0_u64);
-    let files = |_: &mut _| Ok::<_, Failure>(progress.suspend(|| run_files(bank, rules, json))?.1);
+    let files =
+        |_: &mut _| Ok::<_, Failure>(progress.suspend(|| execute_due_payment_files(bank, rules, json))?.1);
     let last = close_days(&*bank.books, through, &mut totals, files, |(loans, chunks), chunk| {
         *loans += u64::from(chunk.loans);
         *chunks += 1;
@@ -137,13 +138,13 @@ fn close_business_days(
     progress.finish_and_clear();
     if json {
         let business_date = format_business_date(last.business_date);
-        print_stdout(&to_json_line(&RunJson {
+        print_stdout(&to_json_line(&DayEndResultJson {
             status: last.outcome.status.name(),
             business_date,
             loans,
             chunks,
         })?)?;
-    } else if is_closed(&last) {
+    } else if is_day_closed(&last) {
         print_stdout(&translate_line!(
             "cli-day-end-closed-through-changed-business-date-is",
             through = format_business_date(through),
@@ -153,11 +154,11 @@ fn close_business_days(
     } else {
         return Err(day_end_failure(through, &last));
     }
-    Ok(if is_closed(&last) { Exit::Done } else { Exit::Rejected })
+    Ok(if is_day_closed(&last) { Exit::Done } else { Exit::Rejected })
 }
 
 /// Returns whether the day was closed.
-fn is_closed(chunk: &DayEndReply) -> bool {
+fn is_day_closed(chunk: &DayEndReply) -> bool {
     chunk.outcome.status == LoanStatus::Created
 }
 

@@ -11,15 +11,15 @@ mod output;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::parse_id_or_iban;
-use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
+use crate::lines::{LINE_SIZE_MAX, ReadLineOutcome, next_line};
 use crate::model::{ErrorJson, file_failure, serialize_json_line};
 use clap::Args;
 use fen_connection::{Connection, ConnectionError};
 use fen_credit::{FeatureReader, ScorerScratch, open_policy};
-use fen_export::Address;
+use fen_export::LedgerAddress;
 use fen_tabular::TextReader;
 use fen_workflows::credit;
-use fen_workflows::credit::case::{self, CreditApplication, LineErrors, ParseContext};
+use fen_workflows::credit::case::{self, ApplicationLineErrors, CreditApplication, ParseContext};
 use fen_workflows::credit::record::DecisionRecorder;
 use fen_workflows::order::CommandError;
 use output::DecisionJson;
@@ -54,13 +54,14 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
     disburse: Option<u128>,
     #[command(flatten)]
-    books: Address,
+    books: LedgerAddress,
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let books = open_decision_ledger(arguments)?;
-    let line_decider = LineDecider::open(&arguments.policy, books.as_deref(), arguments.disburse, json)?;
+    let line_decider =
+        CreditApplicationDecider::open(&arguments.policy, books.as_deref(), arguments.disburse, json)?;
     line_decider.check_disbursable()?;
     let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
     let mut scratch = ScorerScratch::default();
@@ -69,11 +70,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     for_each_line(&mut |line, number| {
         let case = line.and_then(|line| case::parse_application(line, number, &mut reader, &case_context));
         let case = case.and_then(|case| match line_decider.credit.missing_field(&case) {
-            Some((field, reason)) => Err(LineErrors::new(number, field, reason)),
+            Some((field, reason)) => Err(ApplicationLineErrors::new(number, field, reason)),
             None => Ok(case),
         });
         let output_text = match case {
-            Ok(case) => line_decider.decide_case(&case, number, &mut scratch)?,
+            Ok(case) => line_decider.decide_application(&case, number, &mut scratch)?,
             Err(errors) => Err(errors),
         };
         match output_text {
@@ -85,14 +86,18 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Decides and records one case, and returns the text that the command would print.
-pub(crate) fn decide_one(policy: &Path, books: &dyn Connection, line: &str) -> Result<String, Failure> {
-    let line_decider = LineDecider::open(policy, Some(books), None, false)?;
+pub(crate) fn decide_one_application(
+    policy: &Path,
+    books: &dyn Connection,
+    line: &str,
+) -> Result<String, Failure> {
+    let line_decider = CreditApplicationDecider::open(policy, Some(books), None, false)?;
     let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
     let case_context =
         ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now_unix_seconds() };
     let case = case::parse_application(line.as_bytes(), 1, &mut reader, &case_context);
     let case = case.map_err(|errors| Failure::rejected(errors.to_message()))?;
-    let output_text = line_decider.decide_case(&case, 1, &mut ScorerScratch::default())?;
+    let output_text = line_decider.decide_application(&case, 1, &mut ScorerScratch::default())?;
     Ok(output_text.map_err(|errors| Failure::rejected(errors.to_message()))?.0)
 }
 
@@ -115,7 +120,7 @@ fn now_unix_seconds() -> u64 {
 /// A handler for one input line or its parse error. Returns the output text and whether the line fully
 /// succeeded.
 pub(crate) type LineHandler<'a> =
-    dyn FnMut(Result<&[u8], LineErrors>, u64) -> Result<(String, bool), Failure> + 'a;
+    dyn FnMut(Result<&[u8], ApplicationLineErrors>, u64) -> Result<(String, bool), Failure> + 'a;
 
 /// Processes standard input line by line, writing each result before reading the next line.
 pub(crate) fn for_each_line(handler: &mut LineHandler) -> Result<Exit, Failure> {
@@ -127,12 +132,14 @@ pub(crate) fn for_each_line(handler: &mut LineHandler) -> Result<Exit, Failure> 
     let (mut buffer, mut exit) = (Vec::new(), Exit::Done);
     for number in 1_u64.. {
         let line = match next_line(&mut input, &mut buffer, LINE_SIZE_MAX).map_err(read_error)? {
-            LineRead::End => break,
-            LineRead::TooLong => {
-                Err(LineErrors::new(number, "", format!("the line is longer than {LINE_SIZE_MAX} bytes")))
-            }
-            LineRead::Read if buffer.trim_ascii().is_empty() => continue,
-            LineRead::Read => Ok(buffer.as_slice()),
+            ReadLineOutcome::End => break,
+            ReadLineOutcome::TooLong => Err(ApplicationLineErrors::new(
+                number,
+                "",
+                format!("the line is longer than {LINE_SIZE_MAX} bytes"),
+            )),
+            ReadLineOutcome::Read if buffer.trim_ascii().is_empty() => continue,
+            ReadLineOutcome::Read => Ok(buffer.as_slice()),
         };
         let (handler, succeeded) = handler(line, number)?;
         if !succeeded {
@@ -144,12 +151,12 @@ pub(crate) fn for_each_line(handler: &mut LineHandler) -> Result<Exit, Failure> 
 }
 
 /// Decides input lines and formats the results.
-struct LineDecider<'b> {
+struct CreditApplicationDecider<'b> {
     credit: credit::DecisionService<'b>,
     json: bool,
 }
 
-impl<'b> LineDecider<'b> {
+impl<'b> CreditApplicationDecider<'b> {
     /// Creates a decider from a policy, the ledger in which to record, and the product under which to
     /// disburse.
     fn open(
@@ -179,16 +186,16 @@ impl<'b> LineDecider<'b> {
 
     /// Returns the output for a case and whether its decision was fully carried out, or the reason why the
     /// ledger rejected it entirely.
-    fn decide_case(
+    fn decide_application(
         &self,
         case: &CreditApplication,
         number: u64,
         scratch: &mut ScorerScratch,
-    ) -> Result<Result<(String, bool), LineErrors>, Failure> {
+    ) -> Result<Result<(String, bool), ApplicationLineErrors>, Failure> {
         let (decision, recorded) = match self.credit.decide(case, scratch) {
             Ok(decided) => decided,
             Err(CommandError::Books(ConnectionError::Rejected(rejected))) => {
-                return Ok(Err(LineErrors::new(number, "", rejected.message)));
+                return Ok(Err(ApplicationLineErrors::new(number, "", rejected.message)));
             }
             Err(error) => return Err(error.into()),
         };

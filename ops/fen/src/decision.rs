@@ -12,7 +12,9 @@ use crate::order::{print_outcome, submit_account_action};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
 use fen_credit::{Decider, Decision, DecisionRequest, FeatureReader, ScorerScratch, open_policy};
-use fen_workflows::credit::case::{CreditApplication, LineErrors, ParseContext, parse_application};
+use fen_workflows::credit::case::{
+    ApplicationLineErrors, CreditApplication, ParseContext, parse_application,
+};
 use fen_workflows::credit::record::{DecisionRecorder, StoredDecision};
 use serde::Serialize;
 use std::cell::RefCell;
@@ -33,7 +35,7 @@ pub(crate) struct Arguments {
 enum DecisionCommand {
     Check(CheckDecisionArguments),
     Show(ShowDecisionArguments),
-    Withdraw(WithdrawDecisionArguments),
+    Withdraw(WithdrawConsentArguments),
 }
 
 /// Decide cases again, and compare with the recorded decisions.
@@ -66,7 +68,7 @@ struct ShowDecisionArguments {
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen decision withdraw 0192f0a1-0000-7000-8000-000000000001 --account 1001 --data ./books")]
-struct WithdrawDecisionArguments {
+struct WithdrawConsentArguments {
     /// The consent's id, as signed records name it.
     #[arg(value_parser = parse_id_or_iban)]
     consent: u128,
@@ -106,7 +108,7 @@ fn show_decision(arguments: &ShowDecisionArguments, json: bool) -> Result<Exit, 
     Ok(Exit::Done)
 }
 
-fn withdraw_consent(arguments: &WithdrawDecisionArguments, json: bool) -> Result<Exit, Failure> {
+fn withdraw_consent(arguments: &WithdrawConsentArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let action = AgreementAction::WithdrawConsent { consent: arguments.consent };
     let outcome = submit_account_action(books.as_ref(), arguments.account, action)?;
@@ -114,7 +116,7 @@ fn withdraw_consent(arguments: &WithdrawDecisionArguments, json: bool) -> Result
 }
 
 #[derive(Serialize)]
-struct CheckedJson<'a> {
+struct DecisionCheckJson<'a> {
     id: &'a str,
     is_repeated: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -143,7 +145,11 @@ fn check_recorded_decisions(arguments: &CheckDecisionArguments, json: bool) -> R
         let case = line.and_then(|line| parse_application(line, number, &mut reader, &case_context));
         let case = case.and_then(|case| match case.id {
             Some(_) => Ok(case),
-            None => Err(LineErrors::new(number, "id", "is missing: the ledger identifies the case by it")),
+            None => Err(ApplicationLineErrors::new(
+                number,
+                "id",
+                "is missing: the ledger identifies the case by it",
+            )),
         });
         if let Some(failure) = failed.take() {
             return Err(failure);
@@ -181,7 +187,7 @@ fn reproduce_decision(
     let is_repeated = differs.is_none();
     let output = if json {
         let hash = decision.hash().to_string();
-        serialize_json_line(&CheckedJson { id, is_repeated, differs, recorded: found.as_ref(), hash })?
+        serialize_json_line(&DecisionCheckJson { id, is_repeated, differs, recorded: found.as_ref(), hash })?
     } else {
         match (differs, &found) {
             (None, Some(recorded)) => {

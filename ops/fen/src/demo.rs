@@ -12,8 +12,8 @@ mod load;
 mod sample_bank;
 
 use crate::connect::block_on;
-use crate::dev::{console_link, supervise_nodes, until_stopped};
-use crate::errors::{ledger_stopped, open};
+use crate::dev::{console_link, run_until_stop_signal, supervise_nodes};
+use crate::errors::{ledger_stopped_failure, open};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print;
 use crate::verify::VerifyReport;
@@ -41,7 +41,7 @@ pub(crate) struct Arguments {
 
 /// The tour's machine-readable results.
 #[derive(serde::Serialize)]
-struct TourReport {
+struct DemoReport {
     acknowledged: u64,
     lost: u64,
     doubled: u64,
@@ -121,7 +121,7 @@ async fn keep_nodes_running(
             cluster_dir.display()
         )
     })?;
-    until_stopped(supervise_nodes(&mut cluster)).await
+    run_until_stop_signal(supervise_nodes(&mut cluster)).await
 }
 
 /// Prints the trial balance and suggestions for next steps.
@@ -132,9 +132,9 @@ fn print_conclusion(
     cluster_run: &cluster::ClusterDemo,
     started: Instant,
     narrate: impl Fn(&str) -> Result<(), Failure>,
-) -> Result<TourReport, Failure> {
-    let audit = ledger.audit().map_err(|error| ledger_stopped(&error))?;
-    let digest = HEXLOWER.encode(&ledger.digest().map_err(|error| ledger_stopped(&error))?);
+) -> Result<DemoReport, Failure> {
+    let audit = ledger.audit().map_err(|error| ledger_stopped_failure(&error))?;
+    let digest = HEXLOWER.encode(&ledger.digest().map_err(|error| ledger_stopped_failure(&error))?);
     let finding = VerifyReport {
         audit: &audit,
         notes: &[],
@@ -154,7 +154,7 @@ fn print_conclusion(
         print::count(audit.transfers),
         next_steps(started)
     ))?;
-    Ok(TourReport {
+    Ok(DemoReport {
         acknowledged: crash.acknowledged,
         lost: crash.lost,
         doubled: crash.doubled,

@@ -15,7 +15,7 @@ use fen_book::deposit::sweep;
 use fen_book::{AccountId, Amount, TransferId};
 use fen_connection::{Connection, report_query};
 use fen_json::agreement_reply::SweepView;
-use fen_json::agreements::product_from_file;
+use fen_json::agreements::deposit_product_from_file;
 use fen_json::product_values::read_deposit_product;
 use fen_json::responses::MinorUnits;
 use fen_workflows::input;
@@ -193,7 +193,7 @@ fn set_or_end_sweep(request: &SweepArguments, json: bool) -> Result<Exit, Failur
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        DepositCommand::Product { files, books } => put_products(files, books, json),
+        DepositCommand::Product { files, books } => register_deposit_products(files, books, json),
         DepositCommand::Open { account, product, renew, on, books } => {
             let connection = books.open()?;
             let is_first_day = connection.day_end_status()?.business_date.is_none();
@@ -251,10 +251,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-fn put_products(files: &[PathBuf], books: &LedgerArguments, json: bool) -> Result<Exit, Failure> {
+fn register_deposit_products(
+    files: &[PathBuf],
+    books: &LedgerArguments,
+    json: bool,
+) -> Result<Exit, Failure> {
     let read = |file: &PathBuf| -> Result<Value, Failure> {
         let written = crate::product::read(file)?;
-        let explicit = product_from_file(written.clone());
+        let explicit = deposit_product_from_file(written.clone());
         if explicit != written && !json {
             crate::product::print_warning(file, text!("cli-product-bare-deposit-amounts"));
         }

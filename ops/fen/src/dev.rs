@@ -23,9 +23,9 @@ const RESTART_DELAY: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A cluster with more nodes than this gets longer Raft timeouts, because its nodes wait for CPUs.
-const DEFAULT_TIMING_NODES_MAX: u16 = 9;
+const DEFAULT_RAFT_TIMEOUTS_NODES_MAX: u16 = 9;
 /// How long a new cluster may take to spread its replicas and leaders.
-const SPREAD_TIMEOUT: Duration = Duration::from_mins(1);
+const INITIAL_REBALANCE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Run a test cluster on this machine.
 #[derive(Args, Debug)]
@@ -66,16 +66,16 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         enable_browser_consoles(&files, port.saturating_add(CONSOLE_PORT_OFFSET))
             .map_err(local_cluster_failure)?;
     }
-    if is_new && nodes > DEFAULT_TIMING_NODES_MAX {
+    if is_new && nodes > DEFAULT_RAFT_TIMEOUTS_NODES_MAX {
         write_raft_timing_config(&files, &SHARED_CPU_TIMING).map_err(local_cluster_failure)?;
     }
     let mut cluster = LocalCluster::start(&program, &files).map_err(local_cluster_failure)?;
-    block_on(until_stopped(async {
+    block_on(run_until_stop_signal(async {
         cluster.bootstrap(arguments.shards).await.map_err(local_cluster_failure)?;
         if is_new
             && arguments.shards > 1
             && !cluster
-                .spread_replicas_and_leaders(arguments.shards, SPREAD_TIMEOUT)
+                .spread_replicas_and_leaders(arguments.shards, INITIAL_REBALANCE_TIMEOUT)
                 .await
                 .map_err(local_cluster_failure)?
         {
@@ -130,7 +130,9 @@ fn local_cluster_failure(error: LocalError) -> Failure {
 
 /// Runs `work` until a stop signal arrives. Handlers are installed first, because a script's background job
 /// loses an interrupt that has no handler.
-pub(crate) async fn until_stopped(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+pub(crate) async fn run_until_stop_signal(
+    work: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
     let listen = |kind| {
         signal(kind).map_err(|error| Failure::unreachable(format!("cannot install signal handlers: {error}")))
     };

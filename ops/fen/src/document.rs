@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Number of accounts looked up per request.
-const PAGE_ACCOUNTS: u32 = 1_000;
+const ACCOUNTS_PER_PAGE: u32 = 1_000;
 
 /// Write statements, receipts, schedules, reminders and rate notices for customers, as PDF or CSV.
 #[derive(Args, Debug)]
@@ -57,7 +57,7 @@ enum DocumentCommand {
         #[command(flatten)]
         days: PeriodArguments,
         #[command(flatten)]
-        to: DocumentTarget,
+        to: DocumentDestination,
     },
     /// Write the statements of all customers who had entries in a month, a file for each account.
     #[command(after_help = "Example:
@@ -87,7 +87,7 @@ enum DocumentCommand {
         #[arg(value_parser = parse_id_or_iban)]
         payment: u128,
         #[command(flatten)]
-        to: DocumentTarget,
+        to: DocumentDestination,
     },
     /// Write a loan's schedule, with what was paid of each instalment.
     #[command(after_help = "Example:
@@ -97,7 +97,7 @@ enum DocumentCommand {
         #[arg(value_parser = parse_id_or_iban)]
         loan: u128,
         #[command(flatten)]
-        to: DocumentTarget,
+        to: DocumentDestination,
     },
     /// Write a reminder letter to an overdue borrower.
     #[command(after_help = "Example:
@@ -107,7 +107,7 @@ enum DocumentCommand {
         #[arg(value_parser = parse_id_or_iban)]
         loan: u128,
         #[command(flatten)]
-        to: DocumentTarget,
+        to: DocumentDestination,
     },
     /// Write the notice of a rate: of a loan, or of an account that earns interest.
     #[command(after_help = "Example:
@@ -123,7 +123,7 @@ enum DocumentCommand {
         #[arg(long, value_name = "DATE", value_parser = parse_day)]
         from: Option<Day>,
         #[command(flatten)]
-        to: DocumentTarget,
+        to: DocumentDestination,
     },
 }
 
@@ -142,7 +142,7 @@ struct PeriodArguments {
 }
 
 impl PeriodArguments {
-    fn to_statement_days(&self) -> Result<StatementDateRange, Failure> {
+    fn to_statement_date_range(&self) -> Result<StatementDateRange, Failure> {
         let days = self.month.map_or((self.from, self.to), |(first, last)| (Some(first), Some(last)));
         if days.0.zip(days.1).is_some_and(|(first, last)| first > last) {
             return Err(Failure::usage(text!("cli-common-from-is-later-than-to")));
@@ -166,7 +166,7 @@ pub(crate) struct DocumentOptions {
 
 /// The destination of a document.
 #[derive(Args, Debug)]
-struct DocumentTarget {
+struct DocumentDestination {
     /// The file to write, ending in .pdf or .csv; - writes a PDF to standard output [default: a PDF in the current directory, named after the document].
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -210,7 +210,7 @@ struct DocumentContext {
 
 impl DocumentContext {
     fn open(options: &DocumentOptions) -> Result<Self, Failure> {
-        let bank = options.books.open_with_files(options.files.clone())?;
+        let bank = options.books.open_with_payment_files(options.files.clone())?;
         let settings = DocumentSettings::read_from_dir(bank.directory()).map_err(document_failure)?;
         Ok(Self {
             customers: customer::customer_file_of_ledger(&options.books)?,
@@ -263,7 +263,7 @@ impl DocumentContext {
             return Ok(false);
         };
         let name = format!("{}.{}", document.file_name, format.extension());
-        outbox.record_named_customers(&name, &document.named_customers).map_err(outbox_failure(outbox))?;
+        outbox.record_customers_in_file(&name, &document.named_customers).map_err(outbox_failure(outbox))?;
         document.send(address, (format, bytes), &self.settings).map_err(document_failure)?;
         std::fs::rename(path, outbox.0.join(name)).map_err(outbox_failure(outbox))?;
         Ok(true)
@@ -290,7 +290,7 @@ pub(crate) fn write_reminders(
         };
         let name = format!("{}.{}", document.file_name, DocumentFormat::Pdf.extension());
         let bytes = context.render(&document, DocumentFormat::Pdf).map_err(document_failure)?;
-        outbox.record_named_customers(&name, &document.named_customers).map_err(outbox_failure(&outbox))?;
+        outbox.record_customers_in_file(&name, &document.named_customers).map_err(outbox_failure(&outbox))?;
         DocumentContext::write(&bytes, Some(&folder.join(name)))?;
     }
     Ok(())
@@ -298,7 +298,7 @@ pub(crate) fn write_reminders(
 
 /// Writes one document and prints its path.
 fn write_document(
-    to: &DocumentTarget,
+    to: &DocumentDestination,
     json: bool,
     build: impl FnOnce(&DocumentSource<'_>) -> Result<CustomerDocument, DocumentError>,
 ) -> Result<Exit, Failure> {
@@ -362,11 +362,11 @@ fn write_statements(
         if let Err(error) = outbox.register(&context.folder) {
             eprintln!("fen: {}: {error}", context.folder.display());
         }
-        outbox.empty_erased_customer_files(context.customers.as_ref()).map_err(outbox_failure(&outbox))?;
+        outbox.truncate_erased_customer_files(context.customers.as_ref()).map_err(outbox_failure(&outbox))?;
     }
     let search = AccountSearch {
         flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
-        limit: PAGE_ACCOUNTS,
+        limit: ACCOUNTS_PER_PAGE,
         direction: Direction::OldestFirst,
         ..AccountSearch::default()
     };
@@ -442,7 +442,7 @@ fn write_statements(
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.paper {
         DocumentCommand::Statement { account, days, to } => {
-            let days = days.to_statement_days()?;
+            let days = days.to_statement_date_range()?;
             write_document(to, json, |source| source.build_statement(AccountId::new(*account), days))
         }
         DocumentCommand::Statements { month: (first, last), folder, csv, mail, look: options } => {

@@ -11,21 +11,21 @@ use fen_workflows::order::CommandError;
 use std::path::Path;
 
 /// The file that marks a directory as a ledger's data directory.
-const FORMAT_FILE: &str = "FORMAT";
+const LEDGER_MARKER_FILE: &str = "FORMAT";
 /// Entries found in a node's data directory or in one of its shard directories.
-const NODE_ENTRIES: [&str; 4] = ["shards", "journal", "log", "checkpoint"];
+const NODE_DIRECTORY_ENTRIES: [&str; 4] = ["shards", "journal", "log", "checkpoint"];
 
 /// Opens the ledger in a data directory, creating it if necessary.
 pub(crate) fn open(directory: &Path) -> Result<Ledger, Failure> {
     let has = |name: &str| directory.join(name).exists();
-    if !has(FORMAT_FILE) && NODE_ENTRIES.into_iter().any(has) {
-        return not_a_ledger(directory, text!("cli-common-is-node-data-directory"))
+    if !has(LEDGER_MARKER_FILE) && NODE_DIRECTORY_ENTRIES.into_iter().any(has) {
+        return not_a_ledger_error(directory, text!("cli-common-is-node-data-directory"))
             .map_err(|failure| failure.with_help(text!("cli-common-connect-to-node-instead")));
     }
     Ledger::open(directory).map_err(|error| {
         let message = match unusable_directory(directory) {
             Some(reason) => translate!("cli-common-cannot-open-ledger", reason),
-            None => ledger_message(&error),
+            None => translate_ledger_error(&error),
         };
         Failure::unreachable(i18n::join_subject_and_reason(&directory.display().to_string(), &message))
     })
@@ -46,7 +46,7 @@ fn unusable_directory(path: &Path) -> Option<String> {
 }
 
 /// Renders a ledger error in the user's language. The details stay in English.
-fn ledger_message(error: &LedgerError) -> String {
+fn translate_ledger_error(error: &LedgerError) -> String {
     match error {
         LedgerError::Open(reason) => translate!("cli-common-cannot-open-ledger", reason),
         LedgerError::DiskFull(reason) => translate!("cli-common-disk-is-full", reason),
@@ -67,16 +67,16 @@ pub(crate) fn open_existing(directory: &Path) -> Result<Ledger, Failure> {
     open(directory)
 }
 
-fn not_a_ledger<T>(directory: &Path, reason: &str) -> Result<T, Failure> {
+fn not_a_ledger_error<T>(directory: &Path, reason: &str) -> Result<T, Failure> {
     Err(Failure::unreachable(format!("{}: {reason}", directory.display())))
 }
 
 /// Checks that a directory holds a ledger. Opening would create one, which read-only commands must not do.
 fn require_ledger(directory: &Path) -> Result<(), Failure> {
-    let is_ledger = std::fs::read_dir(directory).map(|_| directory.join(FORMAT_FILE).exists());
+    let is_ledger = std::fs::read_dir(directory).map(|_| directory.join(LEDGER_MARKER_FILE).exists());
     let found = match is_ledger {
-        Err(error) => not_a_ledger(directory, &translate!("cli-common-cannot-be-read", error)),
-        Ok(false) => not_a_ledger(directory, text!("cli-common-does-not-contain-ledger")),
+        Err(error) => not_a_ledger_error(directory, &translate!("cli-common-cannot-be-read", error)),
+        Ok(false) => not_a_ledger_error(directory, text!("cli-common-does-not-contain-ledger")),
         Ok(true) => Ok(()),
     };
     found.map_err(|failure| failure.with_help(text!("cli-common-specify-ledger-data-directory")))
@@ -94,10 +94,9 @@ pub(crate) fn ca_failure(error: CertificateError) -> Failure {
 /// Converts a rejected query, corrupt history or a stopped ledger to a command failure.
 pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
     match error {
-        LedgerError::Cursor(_) => {
-            Failure::rejected(ledger_message(error)).with_help(text!("cli-common-start-again-without-cursor"))
-        }
-        LedgerError::Damaged(_) => Failure::rejected(ledger_message(error)),
+        LedgerError::Cursor(_) => Failure::rejected(translate_ledger_error(error))
+            .with_help(text!("cli-common-start-again-without-cursor")),
+        LedgerError::Damaged(_) => Failure::rejected(translate_ledger_error(error)),
         LedgerError::Open(_)
         | LedgerError::Stopped(_)
         | LedgerError::DiskFull(_)
@@ -105,13 +104,13 @@ pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
         | LedgerError::TooLarge { .. }
         | LedgerError::Unreadable(_)
         | LedgerError::ClockIsNotOurs
-        | LedgerError::ClockAtItsEnd => ledger_stopped(error),
+        | LedgerError::ClockAtItsEnd => ledger_stopped_failure(error),
     }
 }
 
 /// Returns the failure for a ledger that stopped while in use.
-pub(crate) fn ledger_stopped(error: &LedgerError) -> Failure {
-    Failure::unreachable(translate!("cli-common-ledger-has-stopped", error = ledger_message(error)))
+pub(crate) fn ledger_stopped_failure(error: &LedgerError) -> Failure {
+    Failure::unreachable(translate!("cli-common-ledger-has-stopped", error = translate_ledger_error(error)))
         .with_help(text!("cli-common-acknowledged-writes-are-safe"))
 }
 
@@ -121,7 +120,7 @@ impl From<ConnectionError> for Failure {
         let code = error.code();
         let failure = match error {
             ConnectionError::Rejected(rejected) => {
-                Self::rejected(i18n::rejected_request(rejected.code.name(), &rejected.message))
+                Self::rejected(i18n::render_rejected_request(rejected.code.name(), &rejected.message))
             }
             ConnectionError::Cursor(reason) => Self::usage(format!("--after: {reason}"))
                 .with_help(text!("cli-common-pass-cursor-that-previous-page-printed")),
@@ -175,10 +174,10 @@ mod tests {
     use fen_ledger::LedgerError;
 
     #[test]
-    fn catalogue_agrees_with_the_libraries_in_english() {
+    fn english_translations_match_library_error_messages() {
         for variant in [LedgerError::Open, LedgerError::DiskFull, LedgerError::Damaged, LedgerError::Cursor] {
             let error = variant("detail".into());
-            assert_eq!(super::ledger_message(&error), error.to_string());
+            assert_eq!(super::translate_ledger_error(&error), error.to_string());
         }
         let error = ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into() };
         assert!(client_failure(error.clone()).to_string().starts_with(&error.to_string()));

@@ -10,16 +10,16 @@
 
 mod help;
 
-use crate::books::{cluster_args, cluster_with_snapshot_reads, cluster_with_timeout};
+use crate::books::{cluster_args, connect_with_snapshot_reads, connect_with_timeout};
 use crate::connect::DEFAULT_TIMEOUT;
 use crate::decide::line::{self, PolicyCache};
-use crate::errors::{ledger_stopped, open};
+use crate::errors::{ledger_stopped_failure, open};
 use crate::exit::{Exit, Failure};
-use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
+use crate::lines::{LINE_SIZE_MAX, ReadLineOutcome, next_line};
 use clap::{Args, ValueEnum};
 use fen_book::Timestamp;
 use fen_connection::{Connection, ConnectionError, ErrorCode};
-use fen_export::Address;
+use fen_export::LedgerAddress;
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::reply::error_reply;
 use fen_json::{FieldError, FieldPath, Json, parse, quote_large_numbers};
@@ -81,7 +81,7 @@ impl<W: Write> Write for ReplyWriter<W> {
 )))]
 pub(crate) struct ExecLedgerArguments {
     #[command(flatten)]
-    books: Address,
+    books: LedgerAddress,
 }
 
 /// Runs the command on standard input and output.
@@ -138,15 +138,15 @@ fn execute_lines(
     let location = &arguments.place;
     // Every read of an embedded ledger is a snapshot.
     let books: Arc<dyn Connection> = if arguments.snapshot && !location.books.endpoint.is_empty() {
-        Arc::new(cluster_with_snapshot_reads(&cluster_args(&location.books), DEFAULT_TIMEOUT)?)
+        Arc::new(connect_with_snapshot_reads(&cluster_args(&location.books), DEFAULT_TIMEOUT)?)
     } else {
         location.open()?
     };
-    let clock = if location.is_memory() { ClockMode::Simulated } else { ClockMode::Wall };
+    let clock = if location.is_in_memory() { ClockMode::Simulated } else { ClockMode::Wall };
     let mut decision_services = PolicyCache::default();
     let mut handle = |line: &str, request: LineRequest<'_>| match request {
         LineRequest::Decision(fields) => {
-            let result = decision_services.decide_line(books.as_ref(), fields);
+            let result = decision_services.decide_application_line(books.as_ref(), fields);
             result.map(|reply| reply.map_err(LineError::from))
         }
         LineRequest::Command(command) => execute(books.as_ref(), line, command),
@@ -171,7 +171,7 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
         ConnectionError::Ledger(
             error @ (LedgerError::DiskFull(_) | LedgerError::TooLarge { .. } | LedgerError::Unreadable(_)),
         ) => error.to_string(),
-        ConnectionError::Ledger(error) => return Err(ledger_stopped(&error)),
+        ConnectionError::Ledger(error) => return Err(ledger_stopped_failure(&error)),
         error @ (ConnectionError::Cursor(_)
         | ConnectionError::Config(_)
         | ConnectionError::DiskFull(_)
@@ -183,7 +183,7 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
 
 impl ExecLedgerArguments {
     /// Returns whether the ledger is in memory only, and so discarded when the command exits.
-    pub(crate) fn is_memory(&self) -> bool {
+    pub(crate) fn is_in_memory(&self) -> bool {
         self.books.is_missing()
     }
 
@@ -191,8 +191,8 @@ impl ExecLedgerArguments {
     pub(crate) fn open(&self) -> Result<Arc<dyn Connection>, Failure> {
         Ok(match &self.books.data {
             Some(directory) => Arc::new(open(directory)?),
-            None if self.is_memory() => Arc::new(Ledger::in_memory(IN_MEMORY_CLOCK_START)),
-            None => Arc::new(cluster_with_timeout(&cluster_args(&self.books), DEFAULT_TIMEOUT)?),
+            None if self.is_in_memory() => Arc::new(Ledger::in_memory(IN_MEMORY_CLOCK_START)),
+            None => Arc::new(connect_with_timeout(&cluster_args(&self.books), DEFAULT_TIMEOUT)?),
         })
     }
 }
@@ -242,15 +242,15 @@ fn run_session(
     let mut empty = Vec::new();
     for number in 1_u64.. {
         let parsed = match next_line(input, &mut buffer, LINE_SIZE_MAX).map_err(stdin_failure)? {
-            LineRead::End => break,
-            LineRead::TooLong => {
+            ReadLineOutcome::End => break,
+            ReadLineOutcome::TooLong => {
                 Err(FieldPath::Root.field_error(format!("the line is longer than {LINE_SIZE_MAX} bytes")))
             }
-            LineRead::Read if input_mode == InputMode::File && buffer.trim_ascii().is_empty() => {
+            ReadLineOutcome::Read if input_mode == InputMode::File && buffer.trim_ascii().is_empty() => {
                 empty.push(number);
                 continue;
             }
-            LineRead::Read => parse_line(&buffer, clock),
+            ReadLineOutcome::Read => parse_line(&buffer, clock),
         };
         for number in empty.drain(..) {
             exit = Exit::Rejected;
@@ -296,8 +296,9 @@ fn parse_line(line: &[u8], clock: ClockMode) -> Result<(&str, LineRequest<'_>), 
         let hint = if is_truncated { "; a command must be on a single line" } else { "" };
         FieldPath::Root.field_error(format!("{malformed}{hint}"))
     })?;
-    let is_decision = matches!(&json, Json::Object(fields) if line::is_decision(fields));
-    if is_decision && let Json::Object(fields) = json {
+    let is_credit_decision_request =
+        matches!(&json, Json::Object(fields) if line::is_credit_decision_request(fields));
+    if is_credit_decision_request && let Json::Object(fields) = json {
         return Ok((text, LineRequest::Decision(fields)));
     }
     let command = parse_command(&json)?;

@@ -36,7 +36,7 @@ impl From<Exit> for ExitCode {
 }
 
 /// Commands that need no arguments other than the ledger's location.
-const COMMANDS_NEEDING_ONLY_LEDGER: [&str; 10] = [
+const COMMANDS_WITH_ONLY_LEDGER_ARGS: [&str; 10] = [
     "batch run",
     "batch standing list",
     "batch status",
@@ -99,7 +99,10 @@ impl Failure {
         let complete = |help: String, command: &&str| {
             help.replace(&format!("`fen {command}`"), &format!("`fen {command}{books}`"))
         };
-        Self { help: self.help.map(|help| COMMANDS_NEEDING_ONLY_LEDGER.iter().fold(help, complete)), ..self }
+        Self {
+            help: self.help.map(|help| COMMANDS_WITH_ONLY_LEDGER_ARGS.iter().fold(help, complete)),
+            ..self
+        }
     }
 
     /// Adds the code of the failed request.

@@ -5,7 +5,7 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, plural};
 use clap::Args;
 use fen_export::{
-    ExportError, ExportKind, Selection, spreadsheet, write_accounts, write_customers, write_deposits,
+    ExportError, ExportKind, ExportSelection, spreadsheet, write_accounts, write_customers, write_deposits,
     write_instalments, write_loan_table, write_loans, write_transfers,
 };
 use std::path::PathBuf;
@@ -39,7 +39,7 @@ To import everything into new books: fen import accounts.csv all.csv loans.ndjso
 The output file appears once it is complete. Exits 1 if part of the history is corrupt: it is reported, and the rest is exported.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
-    selection: Selection,
+    selection: ExportSelection,
     /// What to export.
     #[arg(long, value_enum, default_value_t = ExportKind::Transfers)]
     what: ExportKind,

@@ -88,7 +88,9 @@ fn run_local(arguments: &Arguments, data: &Path) -> Result<Exit, Failure> {
                 }
             }
             // Another process holds the directory or has only just released it.
-            Err(_) if arguments.follow && data.is_dir() && (is_locked(data) || !has_retried) => {
+            Err(_)
+                if arguments.follow && data.is_dir() && (is_data_directory_locked(data) || !has_retried) =>
+            {
                 has_retried = true;
                 std::thread::sleep(POLL_INTERVAL);
                 continue;
@@ -98,7 +100,7 @@ fn run_local(arguments: &Arguments, data: &Path) -> Result<Exit, Failure> {
         if remaining == 0 || !arguments.follow {
             return Ok(exit);
         }
-        while RealDisk::last_holder(data).is_none_or(|holder| holder == std::process::id()) {
+        while RealDisk::last_lock_holder_pid(data).is_none_or(|holder| holder == std::process::id()) {
             std::thread::sleep(POLL_INTERVAL);
         }
     }
@@ -112,11 +114,11 @@ fn print_changes(ledger: &Ledger, request: &mut FeedRequest, remaining: &mut u64
         let page = ledger.feed(request).map_err(|error| ledger_failure(&error))?;
         let mut out = String::new();
         for (position, change) in &page.changes {
-            report::feed::write_change_line(&mut out, &position.to_string(), change);
+            report::feed::write_change_feed_line(&mut out, &position.to_string(), change);
         }
         for gap in &page.gaps {
             let records = (gap.records.start.get(), gap.records.end.get().saturating_sub(1));
-            report::feed::write_gap_line(&mut out, &page.next.to_string(), records, &gap.reason);
+            report::feed::write_feed_gap_line(&mut out, &page.next.to_string(), records, &gap.reason);
             exit = Exit::Rejected;
         }
         print_stdout(&out)?;
@@ -133,7 +135,7 @@ fn print_changes(ledger: &Ledger, request: &mut FeedRequest, remaining: &mut u64
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Returns whether another process holds the directory's lock.
-fn is_locked(data: &Path) -> bool {
+fn is_data_directory_locked(data: &Path) -> bool {
     matches!(RealDisk::open(data), Err(OpenError::Locked { .. }))
 }
 
@@ -158,12 +160,12 @@ async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Ex
             let change = fen_api::feed::change(message)
                 .map_err(|reason| Failure::unreachable(format!("cannot decode a change: {reason}")))?;
             if let Some(change) = change {
-                report::feed::write_change_line(&mut out, &message.position, &change);
+                report::feed::write_change_feed_line(&mut out, &message.position, &change);
             }
         }
         for gap in &page.gaps {
             let records = (gap.first_record, gap.last_record);
-            report::feed::write_gap_line(&mut out, &page.position, records, &gap.reason);
+            report::feed::write_feed_gap_line(&mut out, &page.position, records, &gap.reason);
             exit = Exit::Rejected;
         }
         print_stdout(&out)?;

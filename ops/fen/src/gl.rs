@@ -127,7 +127,7 @@ fn format_total(ledger: u32, total: Total) -> String {
 }
 
 /// Formats an amount for machine-readable output, without thousands separators.
-fn plain_money(ledger: u32, total: Total) -> String {
+fn format_money_ungrouped(ledger: u32, total: Total) -> String {
     total.get().map_or_else(|| total.to_string(), |minor| fen_payments::values::format_money(minor, ledger))
 }
 

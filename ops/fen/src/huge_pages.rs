@@ -11,13 +11,13 @@ use std::path::Path;
 const LARGE_CHECKPOINT_BYTES_MIN: u64 = 64 << 20;
 
 /// The allocator settings of servers and benchmarks.
-pub(crate) const SERVER_TUNABLES: &str = "glibc.malloc.hugetlb=1";
+pub(crate) const SERVER_GLIBC_TUNABLES: &str = "glibc.malloc.hugetlb=1";
 
 /// The allocator settings of a command that opens a large ledger. Each heap also grows by 32 MiB at a time, because the
 /// threads that read the checkpoint otherwise extend theirs for every page and block each other. That setting stops
 /// glibc from raising the other two thresholds, so they start at their maximum. Servers do without it, because it
 /// retains more free memory.
-pub(crate) const LARGE_LEDGER_TUNABLES: &str = "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432:\
+pub(crate) const LARGE_LEDGER_GLIBC_TUNABLES: &str = "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432:\
     glibc.malloc.mmap_threshold=33554432:glibc.malloc.trim_threshold=67108864";
 
 /// Returns whether the ledger in a directory needs a lot of memory.

@@ -14,22 +14,22 @@ use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The user's language. Unit tests expect English regardless of the developer's locale.
-static SELECTED: LazyLock<Language> =
+static USER_LANGUAGE: LazyLock<Language> =
     LazyLock::new(|| Language::from_environment(|name| std::env::var(name).ok().filter(|_| !cfg!(test))));
 
 /// Whether the current output is machine-readable and must stay in English.
-static IN_ENGLISH: AtomicBool = AtomicBool::new(false);
+static IS_ENGLISH_FORCED: AtomicBool = AtomicBool::new(false);
 
 /// Returns the language of the current output.
 pub(crate) fn output_language() -> Language {
-    if IN_ENGLISH.load(Ordering::Relaxed) { Language::English } else { *SELECTED }
+    if IS_ENGLISH_FORCED.load(Ordering::Relaxed) { Language::English } else { *USER_LANGUAGE }
 }
 
 /// Runs a closure with translation disabled, for machine-readable output.
 pub(crate) fn in_english<T>(work: impl FnOnce() -> T) -> T {
-    let before = IN_ENGLISH.swap(true, Ordering::Relaxed);
+    let before = IS_ENGLISH_FORCED.swap(true, Ordering::Relaxed);
     let result = work();
-    IN_ENGLISH.store(before, Ordering::Relaxed);
+    IS_ENGLISH_FORCED.store(before, Ordering::Relaxed);
     result
 }
 
@@ -45,19 +45,23 @@ fn translate_status(argument: &str) -> String {
 }
 
 /// Returns a detailed error that exists only in English, or else a summary in the user's language.
-pub(crate) fn english_or(detail: String, summary: &str) -> String {
+pub(crate) fn english_detail_or_summary(detail: String, summary: &str) -> String {
     if output_language() == Language::English { detail } else { summary.to_owned() }
 }
 
 /// Renders the error of a payment file or of one of its items, like their `Display` does in English.
-pub(crate) fn payment_error(location: &str, message: &LocalizableMessage, reason: Reason) -> String {
+pub(crate) fn render_payment_file_error(
+    location: &str,
+    message: &LocalizableMessage,
+    reason: Reason,
+) -> String {
     let message = render(message);
     let message = if location.is_empty() { message } else { join_subject_and_reason(location, &message) };
     format!("{message} ({})", reason.code())
 }
 
 /// Renders a rejected request. Nodes write English, so the translation of the code precedes the message.
-pub(crate) fn rejected_request(code: &str, message: &str) -> String {
+pub(crate) fn render_rejected_request(code: &str, message: &str) -> String {
     let summary = output_language().message_for_code("error-code", code);
     summary.map_or_else(|| message.to_owned(), |summary| join_subject_and_reason(summary, message))
 }
@@ -67,22 +71,22 @@ pub(crate) fn join_subject_and_reason(subject: &str, message: &str) -> String {
     subject.to_owned() + &translate!("cli-usage-reason-suffix", message)
 }
 
-fn find_name(name: &str) -> Option<&'static str> {
+fn find_name_translation(name: &str) -> Option<&'static str> {
     output_language().message_for_code("cli-name", &name.replace('_', " "))
 }
 
 /// Translates the ledger's name for a state, a role or a kind of posting. An unknown name is returned unchanged.
 pub(crate) fn translate_name(name: &str) -> &str {
-    find_name(name).unwrap_or(name)
+    find_name_translation(name).unwrap_or(name)
 }
 
 /// Like [`translate_name`], but an untranslated name has spaces for its underscores.
 pub(crate) fn display_name(name: &str) -> String {
-    find_name(name).map_or_else(|| name.replace('_', " "), str::to_owned)
+    find_name_translation(name).map_or_else(|| name.replace('_', " "), str::to_owned)
 }
 
 /// Translates the state of a customer, which some languages word differently from that of a loan.
-pub(crate) fn customer_state(state: &str) -> &str {
+pub(crate) fn translate_customer_state(state: &str) -> &str {
     output_language().message_for_code("customer-state", state).unwrap_or(state)
 }
 
@@ -101,7 +105,7 @@ pub(crate) fn remedy_for_status(status: &str) -> Option<&'static str> {
 }
 
 /// Returns the remedy for invalid terms of a `product`, `loan` or `deposit`. The status defines the English text.
-pub(crate) fn terms_remedy(subject: &str, status: &str, english: &'static str) -> &'static str {
+pub(crate) fn remedy_for_invalid_terms(subject: &str, status: &str, english: &'static str) -> &'static str {
     output_language().message_for_code("terms-remedy", &format!("{subject}-{status}")).unwrap_or(english)
 }
 

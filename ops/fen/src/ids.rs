@@ -7,7 +7,7 @@ use fen_terms::Day;
 /// Parses an id in decimal, `0x` hexadecimal or UUID form, or an account's IBAN. For use as a `value_parser`.
 pub(crate) fn parse_id_or_iban(text: &str) -> Result<u128, ArgumentError> {
     fen_json::parse_id(text.trim())
-        .or_else(|error| fen_payments::values::lenient_iban(text).ok_or(error))
+        .or_else(|error| fen_payments::values::lenient_iban_account_id(text).ok_or(error))
         .map_err(|source| ArgumentError::Id { source })
 }
 

@@ -7,13 +7,13 @@ mod guess;
 mod summary;
 
 use crate::argument_error::ArgumentError;
-use crate::books::{cluster_args, cluster_for_long_work};
+use crate::books::{cluster_args, connect_for_long_job};
 use crate::errors::open;
 use crate::exit::{Exit, Failure};
 use crate::progress;
 use clap::Args;
 use fen_book::EVENTS_MAX;
-use fen_export::Address;
+use fen_export::LedgerAddress;
 use fen_import::{
     CheckedImport, ImportTarget, LoanImport, PostingOptions, detect_export_kind, is_loan_mapping,
     read_mapping, replay_into_cluster, replay_into_directory,
@@ -23,7 +23,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
-use summary::{MappedImportSummary, print_loans, print_replay};
+use summary::{MappedImportSummary, print_export_replay_summary, print_loan_import_summary};
 use tempfile::TempDir;
 
 /// The maximum number of rows that a dry run holds in memory, about 40 MB.
@@ -53,7 +53,7 @@ pub(crate) struct Arguments {
     #[arg(long, conflicts_with_all = ["map", "data", "endpoint"])]
     guess: bool,
     #[command(flatten)]
-    books: Address,
+    books: LedgerAddress,
     /// List rows whose balance in the file differs from the ledger's in this file [default: in DIR/imports].
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
@@ -75,13 +75,13 @@ impl Arguments {
             None if self.books.endpoint.is_empty() => {
                 Ok(ImportTarget(Arc::new(Ledger::in_memory(SystemClock.now()))))
             }
-            None => Ok(ImportTarget(Arc::new(cluster_for_long_work(&cluster_args(&self.books))?))),
+            None => Ok(ImportTarget(Arc::new(connect_for_long_job(&cluster_args(&self.books))?))),
         }
     }
 
     /// Opens the target ledger for this many rows. A large dry run uses a temporary directory, which is also
     /// returned.
-    fn open_ledger_for_rows(&self, rows: u64) -> Result<(ImportTarget, Option<TempDir>), Failure> {
+    fn open_target_for_row_count(&self, rows: u64) -> Result<(ImportTarget, Option<TempDir>), Failure> {
         if !self.books.is_missing() || rows <= ROWS_IN_MEMORY_MAX {
             return Ok((self.open_import_target()?, None));
         }
@@ -94,7 +94,11 @@ impl Arguments {
 
 /// Proposes a mapping, or imports files that need none. `original_name` is the original name of the first
 /// file if it was copied from a pipe.
-fn without_mapping(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Result<Exit, Failure> {
+fn run_without_column_mapping(
+    arguments: &Arguments,
+    original_name: Option<&Path>,
+    json: bool,
+) -> Result<Exit, Failure> {
     if arguments.guess {
         let file = arguments.files.first();
         return file.map_or(Ok(Exit::Usage), |file| guess::run(file, original_name.unwrap_or(file), json));
@@ -109,14 +113,17 @@ fn without_mapping(arguments: &Arguments, original_name: Option<&Path>, json: bo
         files.push((kind, path.clone()));
     }
     if arguments.books.endpoint.is_empty() {
-        return print_replay(&replay_into_directory(&files, arguments.books.data.as_deref())?, json);
+        return print_export_replay_summary(
+            &replay_into_directory(&files, arguments.books.data.as_deref())?,
+            json,
+        );
     }
-    print_replay(&replay_into_cluster(&files, &arguments.open_import_target()?)?, json)
+    print_export_replay_summary(&replay_into_cluster(&files, &arguments.open_import_target()?)?, json)
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let copies = copy_pipes(&arguments.files)?;
+    let copies = copy_pipes_to_temp_files(&arguments.files)?;
     let Some((temp_directory, files)) = copies else { return import_files(arguments, None, json) };
     let original_name = arguments.files.first().map(PathBuf::as_path);
     let result = import_files(&Arguments { files, ..arguments.clone() }, original_name, json);
@@ -126,7 +133,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 /// Copies any pipes among the inputs to a temporary directory, because files are read several times. Returns
 /// that directory and the resulting paths.
-fn copy_pipes(files: &[PathBuf]) -> Result<Option<(TempDir, Vec<PathBuf>)>, Failure> {
+fn copy_pipes_to_temp_files(files: &[PathBuf]) -> Result<Option<(TempDir, Vec<PathBuf>)>, Failure> {
     let is_pipe =
         |path: &PathBuf| fs::metadata(path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir());
     if !files.iter().any(is_pipe) {
@@ -153,16 +160,16 @@ fn copy_pipes(files: &[PathBuf]) -> Result<Option<(TempDir, Vec<PathBuf>)>, Fail
 
 fn import_files(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Result<Exit, Failure> {
     let started_at = Instant::now();
-    let Some(map) = &arguments.map else { return without_mapping(arguments, original_name, json) };
+    let Some(map) = &arguments.map else { return run_without_column_mapping(arguments, original_name, json) };
     let text = read_mapping(map)?;
     if is_loan_mapping(&text) {
         let loans = LoanImport::read(&arguments.files, map, &text)?;
-        return print_loans(&loans.post(&arguments.open_import_target()?)?, json);
+        return print_loan_import_summary(&loans.post(&arguments.open_import_target()?)?, json);
     }
     // Sort the rows in the ledger's directory only if it already exists, so that a rejected file does not
     // create one.
     let location = arguments.books.data.as_deref().filter(|directory| directory.is_dir());
-    let progress = progress::import_bars();
+    let progress = progress::import_progress_callback();
     let checked = CheckedImport::check(&arguments.files, map, &text, location, &progress)?;
     for warning in checked.warnings() {
         eprintln!("fen: warning: {warning}");
@@ -171,7 +178,7 @@ fn import_files(arguments: &Arguments, original_name: Option<&Path>, json: bool)
     let cluster_address = cluster_args(&arguments.books);
     // The ledger must be closed before its directory is removed.
     let (_dry_run_directory, ledger) = {
-        let (ledger, temp_directory) = arguments.open_ledger_for_rows(checked.row_count())?;
+        let (ledger, temp_directory) = arguments.open_target_for_row_count(checked.row_count())?;
         (temp_directory, ledger)
     };
     let location = arguments.books.data.as_ref().map(|directory| directory.display().to_string());

@@ -62,10 +62,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let earned = interest(&deposit).map_err(|status| {
         Failure::rejected(format!("{}: {status}", status.field()))
             .with_status(status.name())
-            .with_help(i18n::terms_remedy("deposit", status.name(), status.help()))
+            .with_help(i18n::remedy_for_invalid_terms("deposit", status.name(), status.help()))
     })?;
-    let details =
-        if arguments.breakdown { calculate_details(&deposit, arguments.daily)? } else { Vec::new() };
+    let details = if arguments.breakdown {
+        calculate_interest_breakdown(&deposit, arguments.daily)?
+    } else {
+        Vec::new()
+    };
     if arguments.table {
         let detail_tables = details.iter().map(|detail| {
             let last = detail.to.plus_days(-1).unwrap_or(detail.to);
@@ -85,11 +88,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn calculate_details(deposit: &Deposit, each_day: bool) -> Result<Vec<InterestBreakdown>, Failure> {
+fn calculate_interest_breakdown(
+    deposit: &Deposit,
+    each_day: bool,
+) -> Result<Vec<InterestBreakdown>, Failure> {
     let details = fen_deposits::breakdown(deposit, each_day).map_err(|status| {
         Failure::rejected(format!("{}: {status}", status.field()))
             .with_status(status.name())
-            .with_help(i18n::terms_remedy("deposit", status.name(), status.help()))
+            .with_help(i18n::remedy_for_invalid_terms("deposit", status.name(), status.help()))
     })?;
     Ok(details.unwrap_or_default())
 }

@@ -51,7 +51,7 @@ impl InterestArguments {
                 .map(|posting| {
                     let mut value = as_json(&posting.calculation, report.currency);
                     value["posted"] =
-                        json!(posting.interest.map(|interest| format_major(interest, report.currency)));
+                        json!(posting.interest.map(|interest| format_major_units(interest, report.currency)));
                     value
                 })
                 .collect();
@@ -127,7 +127,7 @@ fn describe_posting(posting: &InterestPosting, report: &InterestReport) -> Strin
 }
 
 /// Formats signed minor units as major units.
-pub(crate) fn format_major(minor: i128, currency: Currency) -> String {
+pub(crate) fn format_major_units(minor: i128, currency: Currency) -> String {
     let sign = if minor < 0 { "-" } else { "" };
     format!("{sign}{}", Money::new(minor.unsigned_abs()).display(currency.decimals()))
 }
@@ -136,7 +136,7 @@ pub(crate) fn format_major(minor: i128, currency: Currency) -> String {
 const EXTRA_DECIMALS: u8 = 4;
 
 /// Formats millionths of a minor unit as major units, with four more decimals than the currency has.
-fn format_precise(millionths: i128, currency: Currency) -> String {
+fn format_with_extra_decimals(millionths: i128, currency: Currency) -> String {
     let sign = if millionths < 0 { "-" } else { "" };
     let rounded = (millionths.unsigned_abs() + 50) / 100;
     format!("{sign}{}", Money::new(rounded).display(currency.decimals() + EXTRA_DECIMALS))
@@ -165,7 +165,7 @@ pub(crate) fn render_breakdown_table(calculation: &InterestBreakdown, currency: 
             line.days.to_string(),
             print::money(currency.number(), rounded_balance(line)),
             line.annual_rate.to_string(),
-            format_precise(line.interest, currency),
+            format_with_extra_decimals(line.interest, currency),
         ]
     });
     print::render_table(&columns, rows)
@@ -175,11 +175,11 @@ pub(crate) fn render_breakdown_table(calculation: &InterestBreakdown, currency: 
 pub(crate) fn as_json(calculation: &InterestBreakdown, currency: Currency) -> Value {
     let lines = calculation.lines.iter().map(|line| {
         json!({"from": line.from.to_string(), "to": line.to.to_string(), "days": line.days,
-            "balance": format_major(rounded_balance(line), currency), "annual_rate": line.annual_rate.to_string(),
-            "interest": format_precise(line.interest, currency)})
+            "balance": format_major_units(rounded_balance(line), currency), "annual_rate": line.annual_rate.to_string(),
+            "interest": format_with_extra_decimals(line.interest, currency)})
     });
     json!({"from": calculation.from.to_string(), "to": calculation.to.to_string(), "on": calculation.on.to_string(),
-        "interest": format_major(calculation.interest, currency), "tax": format_major(calculation.tax, currency),
+        "interest": format_major_units(calculation.interest, currency), "tax": format_major_units(calculation.tax, currency),
         "lines": lines.collect::<Vec<_>>()})
 }
 

@@ -8,7 +8,7 @@ pub(crate) const LINE_SIZE_MAX: usize = 16 << 20;
 
 /// The result of reading a line.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum LineRead {
+pub(crate) enum ReadLineOutcome {
     /// The buffer holds the line, without its line feed.
     Read,
     /// The line exceeded the limit, and the buffer is empty.
@@ -22,9 +22,9 @@ pub(crate) fn next_line(
     input: &mut impl BufRead,
     buffer: &mut Vec<u8>,
     size_max: usize,
-) -> io::Result<LineRead> {
+) -> io::Result<ReadLineOutcome> {
     buffer.clear();
-    let mut line = LineRead::End;
+    let mut line = ReadLineOutcome::End;
     loop {
         let chunk = match input.fill_buf() {
             Ok(chunk) => chunk,
@@ -36,12 +36,12 @@ pub(crate) fn next_line(
         }
         let newline = chunk.iter().position(|byte| *byte == b'\n');
         let part = &chunk[..newline.unwrap_or(chunk.len())];
-        if line == LineRead::TooLong || buffer.len() + part.len() > size_max {
+        if line == ReadLineOutcome::TooLong || buffer.len() + part.len() > size_max {
             buffer.clear();
-            line = LineRead::TooLong;
+            line = ReadLineOutcome::TooLong;
         } else {
             buffer.extend_from_slice(part);
-            line = LineRead::Read;
+            line = ReadLineOutcome::Read;
         }
         let used = newline.map_or(chunk.len(), |index| index + 1);
         input.consume(used);
@@ -56,13 +56,13 @@ mod tests {
     use super::*;
     use std::io::BufReader;
 
-    fn read_all_lines(text: &[u8], size_max: usize, capacity: usize) -> Vec<(LineRead, Vec<u8>)> {
+    fn read_all_lines(text: &[u8], size_max: usize, capacity: usize) -> Vec<(ReadLineOutcome, Vec<u8>)> {
         let mut input = BufReader::with_capacity(capacity, text);
         let mut buffer = Vec::new();
         let mut all = Vec::new();
         loop {
             let line = next_line(&mut input, &mut buffer, size_max).unwrap();
-            if line == LineRead::End {
+            if line == ReadLineOutcome::End {
                 return all;
             }
             all.push((line, buffer.clone()));
@@ -75,11 +75,11 @@ mod tests {
             assert_eq!(
                 read_all_lines(b"ab\n\nabcde\nabcd\nx", 4, capacity),
                 [
-                    (LineRead::Read, b"ab".to_vec()),
-                    (LineRead::Read, Vec::new()),
-                    (LineRead::TooLong, Vec::new()),
-                    (LineRead::Read, b"abcd".to_vec()),
-                    (LineRead::Read, b"x".to_vec()),
+                    (ReadLineOutcome::Read, b"ab".to_vec()),
+                    (ReadLineOutcome::Read, Vec::new()),
+                    (ReadLineOutcome::TooLong, Vec::new()),
+                    (ReadLineOutcome::Read, b"abcd".to_vec()),
+                    (ReadLineOutcome::Read, b"x".to_vec()),
                 ],
                 "{capacity}"
             );

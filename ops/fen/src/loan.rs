@@ -175,7 +175,7 @@ fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
         account = loan.account_id,
         as_of = loan.as_of
     );
-    let price = format_price(loan).map(|price| price + "\n").unwrap_or_default();
+    let price = format_rate_and_annual_cost(loan).map(|price| price + "\n").unwrap_or_default();
     let state = translate_line!(
         "cli-loan-status-amounts-in-currency-price",
         status = format_status(loan),
@@ -229,7 +229,7 @@ fn labelled_loan_amounts(loan: &LoanResponse) -> Vec<(&'static str, MinorUnits)>
 
 /// Formats the loan's rate and its cost including all fees, or returns `None` if the loan does not report its
 /// rate.
-pub(crate) fn format_price(loan: &LoanResponse) -> Option<String> {
+pub(crate) fn format_rate_and_annual_cost(loan: &LoanResponse) -> Option<String> {
     let (rate, per) = (loan.rate.as_ref()?, loan.rate_per.as_ref()?);
     let cost = loan.annual_cost.as_ref().map(|cost| translate!("cli-loan-annualised-cost-cost", cost));
     let floating = loan.reference_rate.as_ref().zip(loan.margin.as_ref());

@@ -55,7 +55,7 @@ pub(crate) struct TraceGuard {
 static IS_STOPPING: AtomicBool = AtomicBool::new(false);
 
 /// Suppresses the Raft library's log output from now on.
-pub(crate) fn mark_stopping() {
+pub(crate) fn silence_raft_logs_for_shutdown() {
     IS_STOPPING.store(true, Ordering::Relaxed);
 }
 
@@ -84,14 +84,17 @@ pub(crate) fn init(
     let (layer, sender) = sent::trace_export_layer(traces, node)?;
     // `None` would act as a layer without a filter, so every span would be created and then ignored.
     let layer = layer.unwrap_or_else(|| Identity::new().with_filter(LevelFilter::OFF).boxed());
-    tracing_subscriber::registry().with(layer).with(fmt_layer.and_then(RecentLog).with_filter(filter)).init();
+    tracing_subscriber::registry()
+        .with(layer)
+        .with(fmt_layer.and_then(RecentLogEventsLayer).with_filter(filter))
+        .init();
     Ok(sender)
 }
 
 /// Retains the recent events for `fen cluster debug-bundle`.
-struct RecentLog;
+struct RecentLogEventsLayer;
 
-impl<S: tracing::Subscriber> Layer<S> for RecentLog {
+impl<S: tracing::Subscriber> Layer<S> for RecentLogEventsLayer {
     fn on_event(&self, event: &tracing::Event<'_>, _context: tracing_subscriber::layer::Context<'_, S>) {
         fen_cluster::diagnostics::retain_redacted_log_event(event);
     }
@@ -150,7 +153,7 @@ mod sent {
 
     /// An exporter that logs export failures once a minute, because the library does not report them.
     #[derive(Debug)]
-    struct ReportingExporter {
+    struct ErrorLoggingSpanExporter {
         exporter: opentelemetry_otlp::SpanExporter,
         repeats: ErrorRateLimiter,
     }
@@ -164,7 +167,7 @@ mod sent {
         }
     }
 
-    impl SpanExporter for ReportingExporter {
+    impl SpanExporter for ErrorLoggingSpanExporter {
         async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
             let result = self.exporter.export(batch).await;
             if let Err(error) = &result
@@ -204,7 +207,7 @@ mod sent {
             KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
         ];
         let provider = SdkTracerProvider::builder()
-            .with_batch_exporter(ReportingExporter { exporter, repeats: ErrorRateLimiter::default() })
+            .with_batch_exporter(ErrorLoggingSpanExporter { exporter, repeats: ErrorRateLimiter::default() })
             .with_resource(Resource::builder().with_service_name("fen").with_attributes(attributes).build())
             .build();
         opentelemetry::global::set_text_map_propagator(TraceContextPropagator::new());

@@ -139,21 +139,21 @@ static VERSION: LazyLock<String> = LazyLock::new(|| {
 });
 
 /// The display order of global options, which puts them after each command's own options.
-const GLOBAL_OPTIONS_ORDER: usize = 900;
+const GLOBAL_OPTIONS_DISPLAY_ORDER: usize = 900;
 
 /// A core-banking ledger: double entry that cannot lose a posting.
 #[derive(Parser, Debug)]
 #[command(name = "fen", version = VERSION.as_str(), term_width = 0)]
 struct Cli {
     /// Print the result as JSON. With `FEN_JSON_ERRORS=1`, an error is also written to standard error as one line of JSON.
-    #[arg(long, global = true, display_order = GLOBAL_OPTIONS_ORDER)]
+    #[arg(long, global = true, display_order = GLOBAL_OPTIONS_DISPLAY_ORDER)]
     json: bool,
     /// With --endpoint: log in with the bearer token in this file. The variable `FEN_TOKEN` can hold the token or the file's name
     /// instead.
-    #[arg(long, global = true, value_name = "FILE", display_order = GLOBAL_OPTIONS_ORDER)]
+    #[arg(long, global = true, value_name = "FILE", display_order = GLOBAL_OPTIONS_DISPLAY_ORDER)]
     token: Option<PathBuf>,
     /// With --endpoint: the reason and reference for the request, shown to its approver.
-    #[arg(long, global = true, value_name = "TEXT", display_order = GLOBAL_OPTIONS_ORDER)]
+    #[arg(long, global = true, value_name = "TEXT", display_order = GLOBAL_OPTIONS_DISPLAY_ORDER)]
     reason: Option<String>,
     #[command(subcommand)]
     command: Command,
@@ -221,9 +221,9 @@ enum Command {
 fn main() -> ExitCode {
     let fen: Cli = i18n::parse();
     if matches!(fen.command, Command::Start(_) | Command::Bench(_)) {
-        huge_pages::enable(huge_pages::SERVER_TUNABLES);
+        huge_pages::enable(huge_pages::SERVER_GLIBC_TUNABLES);
     } else if option_value("--data").is_some_and(|data| huge_pages::is_large_ledger(Path::new(&data))) {
-        huge_pages::enable(huge_pages::LARGE_LEDGER_TUNABLES);
+        huge_pages::enable(huge_pages::LARGE_LEDGER_GLIBC_TUNABLES);
     }
     fen_loadgen::set_build_info(env!("FEN_COMMIT"), env!("FEN_PROFILE"));
     if writes_private_files(&fen.command) {
@@ -231,11 +231,11 @@ fn main() -> ExitCode {
         rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
     }
     connect::set_token_file(fen.token.clone());
-    connect::set_reason(fen.reason.clone());
+    connect::set_approval_request_reason(fen.reason.clone());
     if !matches!(fen.command, Command::Start(_)) {
         log::enable_ledger_warning_log();
     }
-    match fen_api::error::record_codes_blocking(|| run(&fen)) {
+    match fen_api::error::with_error_code_scope_blocking(|| run(&fen)) {
         Ok(exit) => exit.into(),
         Err(_broken_pipe) if fen_export::is_pipe_closed() => Exit::Done.into(),
         Err(failure) => {

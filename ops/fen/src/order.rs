@@ -10,7 +10,7 @@ use fen_book::{Account, AccountId};
 use fen_connection::Connection;
 use fen_workflows::formatting;
 pub(crate) use fen_workflows::order::{CommandOutcome, new_id};
-use fen_workflows::order::{numbers_in_slot, short_number};
+use fen_workflows::order::{candidate_numbers_in_slot, short_number_from_id};
 use serde::Serialize;
 use serde_json::json;
 
@@ -101,7 +101,7 @@ pub(crate) fn new_account_id(
     mut is_taken: impl FnMut(u128) -> Result<bool, Failure>,
 ) -> Result<u128, Failure> {
     loop {
-        let number = short_number(new_id());
+        let number = short_number_from_id(new_id());
         if !is_taken(number)? {
             return Ok(number);
         }
@@ -109,12 +109,12 @@ pub(crate) fn new_account_id(
 }
 
 /// Generates an unused short id for a loan or a receivable, in the slot of its borrower or debtor.
-pub(crate) fn new_number_in_slot(
+pub(crate) fn new_short_id_in_account_slot(
     account: u128,
     mut is_taken: impl FnMut(u128) -> Result<bool, Failure>,
 ) -> Result<u128, Failure> {
     loop {
-        if let Some(number) = numbers_in_slot(AccountId::new(account), new_id()).next()
+        if let Some(number) = candidate_numbers_in_slot(AccountId::new(account), new_id()).next()
             && !is_taken(number)?
         {
             return Ok(number);
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn generated_numbers_are_short_and_increasing() {
+    fn generated_ids_are_short_and_increasing() {
         let first = new_account_id(|_| Ok(false)).unwrap();
         let second = new_account_id(|number| Ok(number == first)).unwrap();
         assert!(

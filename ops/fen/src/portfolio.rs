@@ -51,7 +51,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         models = models::fetch_model_reports(books.as_ref())?;
     }
     if json {
-        print_stdout(&(report::portfolio_with_models(&portfolio, &models) + "\n"))?;
+        print_stdout(&(report::format_portfolio_with_models(&portfolio, &models) + "\n"))?;
     } else {
         let model_texts = models.iter().map(|model| format!("\n{}", models::format_model_report(model)));
         print_stdout(&(format_portfolio(&portfolio) + &model_texts.collect::<String>()))?;
@@ -68,8 +68,8 @@ fn format_portfolio(portfolio: &Portfolio) -> String {
         .map_or_else(|| translate!("cli-portfolio-no-business-date-yet"), format_business_date);
     let is_single = portfolio.products.len() == 1;
     let (listed, unused): (Vec<_>, Vec<_>) =
-        portfolio.products.iter().partition(|product| is_single || is_used(product));
-    let mut parts: Vec<String> = listed.into_iter().map(product_text).collect();
+        portfolio.products.iter().partition(|product| is_single || has_loans_or_approvals(product));
+    let mut parts: Vec<String> = listed.into_iter().map(format_product_portfolio).collect();
     if !unused.is_empty() {
         let ids: Vec<String> = unused.iter().map(|product| product.product_id.to_string()).collect();
         parts.push(translate_line!("cli-portfolio-products-without-loan", ids = ids.join(", ")));
@@ -78,7 +78,7 @@ fn format_portfolio(portfolio: &Portfolio) -> String {
 }
 
 /// Returns whether a product has ever had a loan or an approval.
-fn is_used(product: &ProductPortfolio) -> bool {
+fn has_loans_or_approvals(product: &ProductPortfolio) -> bool {
     product.approved + product.closed + product.open.loans > 0 || !product.vintages.is_empty()
 }
 
@@ -87,7 +87,7 @@ fn format_money_percentage(part: Money, total: Money) -> String {
     formatting::format_percentage(part.get(), total.get())
 }
 
-fn product_text(product: &ProductPortfolio) -> String {
+fn format_product_portfolio(product: &ProductPortfolio) -> String {
     let ledger = product.ledger.get();
     let money = |money: Money| print::money(ledger, money.get());
     let mut out = translate_line!(

@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_and_paths_can_be_pasted() {
+    fn printed_ids_and_paths_are_valid_shell_arguments() {
         assert_eq!(format_id(4711), "4711");
         assert_eq!(format_id(u128::from(u64::MAX) + 1), "00000000-0000-0001-0000-000000000000");
         assert_eq!(shell_quote("./books"), "./books");

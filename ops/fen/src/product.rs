@@ -89,7 +89,7 @@ pub(crate) fn print_warning(file: &Path, warning: &str) {
 }
 
 /// The paths of a loan product's amounts.
-const PRODUCT_AMOUNT_PATHS: [&str; 9] = [
+const PRODUCT_AMOUNT_FIELD_PATHS: [&str; 9] = [
     "amount_min",
     "amount_max",
     "limits.exposure",
@@ -113,7 +113,7 @@ fn amounts_without_decimal_point(product: &Value) -> Vec<String> {
         let minor = digits.parse::<u128>().ok().filter(|minor| *minor > 0)?;
         Some(format!("{path} = {}", crate::order::format_money(ledger, minor)))
     };
-    PRODUCT_AMOUNT_PATHS.into_iter().filter_map(describe).collect()
+    PRODUCT_AMOUNT_FIELD_PATHS.into_iter().filter_map(describe).collect()
 }
 
 /// Returns warnings for terms that are probably not interpreted as intended.
@@ -158,11 +158,11 @@ pub(crate) fn read(file: &Path) -> Result<Value, Failure> {
 }
 
 /// An unquoted TOML date is deserialized as an object with this single field.
-const TOML_DATE: &str = "$__toml_private_datetime";
+const TOML_DATETIME_FIELD: &str = "$__toml_private_datetime";
 
 fn dates_as_text(value: Value) -> Value {
     match value {
-        Value::Object(mut fields) => match fields.remove(TOML_DATE) {
+        Value::Object(mut fields) => match fields.remove(TOML_DATETIME_FIELD) {
             Some(date) => date,
             None => fields.into_iter().map(|(name, value)| (name, dates_as_text(value))).collect(),
         },
@@ -188,11 +188,9 @@ fn store_product(
     };
     Ok(match connection.put_product(product).map(|outcome| outcome.status) {
         Ok(status @ (ProductStatus::Created | ProductStatus::Exists)) => Ok(status),
-        Ok(status) => Err(rejected(status.name()).with_status(status.name()).with_help(i18n::terms_remedy(
-            "product",
-            status.name(),
-            status.help(),
-        ))),
+        Ok(status) => Err(rejected(status.name())
+            .with_status(status.name())
+            .with_help(i18n::remedy_for_invalid_terms("product", status.name(), status.help()))),
         // The command had no effect, and the ledger is still running.
         Err(
             error @ (ConnectionError::Rejected(_)
@@ -208,7 +206,7 @@ fn store_product(
 }
 
 fn describe_outcome(file: &Path, status: ProductStatus, location: &ExecLedgerArguments) -> String {
-    let outcome = match (location.is_memory(), status) {
+    let outcome = match (location.is_in_memory(), status) {
         (true, _) => text!("cli-product-is-valid-it-was-only-checked-because"),
         (false, ProductStatus::Exists) => text!("cli-product-was-already-in-force"),
         (false, _) => text!("cli-product-is-in-force"),

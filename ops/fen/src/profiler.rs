@@ -9,7 +9,7 @@ use std::time::Duration;
 /// The samples per second of CPU time. Not 100, which would be in phase with periodic work.
 const SAMPLING_FREQUENCY_HZ: i32 = 99;
 /// Libraries in which a sample is skipped, because unwinding there can deadlock.
-const SKIPPED_LIBRARIES: [&str; 4] = ["libc", "libgcc", "pthread", "vdso"];
+const PROFILER_SKIPPED_LIBRARIES: [&str; 4] = ["libc", "libgcc", "pthread", "vdso"];
 
 /// A failure of the profiler.
 #[derive(Debug, thiserror::Error)]
@@ -18,8 +18,9 @@ pub(crate) struct ProfilerError(#[from] pprof::Error);
 
 /// Samples the process for a duration. Fails while another profile is in progress.
 pub(crate) fn capture_cpu_profile(duration: Duration) -> Result<String, ProfilerError> {
-    let builder =
-        pprof::ProfilerGuardBuilder::default().frequency(SAMPLING_FREQUENCY_HZ).blocklist(&SKIPPED_LIBRARIES);
+    let builder = pprof::ProfilerGuardBuilder::default()
+        .frequency(SAMPLING_FREQUENCY_HZ)
+        .blocklist(&PROFILER_SKIPPED_LIBRARIES);
     let guard = builder.build()?;
     std::thread::sleep(duration);
     let report = guard.report().build()?;

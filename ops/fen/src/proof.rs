@@ -58,14 +58,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Maximum size of a proof file. The largest proofs identify a caller and include all intervening records.
-const FILE_BYTES_MAX: u64 = 8 << 20;
+const PROOF_FILE_BYTES_MAX: u64 = 8 << 20;
 
 /// Reads a proof, digest or key file.
 fn read(path: &Path) -> Result<String, Failure> {
     let failure =
         |cause: &dyn std::fmt::Display| Failure::unreachable(format!("{}: {cause}", path.display()));
     let size = std::fs::metadata(path).map_err(|error| failure(&error))?.len();
-    if size > FILE_BYTES_MAX {
+    if size > PROOF_FILE_BYTES_MAX {
         return Err(Failure::rejected(format!("{}: {size} bytes is too large for a proof", path.display())));
     }
     let bytes = std::fs::read(path).map_err(|error| failure(&error))?;

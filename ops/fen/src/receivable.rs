@@ -7,8 +7,8 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{
-    format_money, new_id, new_number_in_slot, next_step, parse_amount, print_outcome, require_account,
-    submit_account_action,
+    format_money, new_id, new_short_id_in_account_slot, next_step, parse_amount, print_outcome,
+    require_account, submit_account_action,
 };
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
@@ -104,7 +104,7 @@ struct ConfirmReceivableArguments {
 #[derive(Args, Debug)]
 struct AssignReceivableArguments {
     #[command(flatten)]
-    part: ReceivablePart,
+    part: ReceivablePartArguments,
 }
 
 /// Sell part of a receivable, such as to the bank: payment and transfer are one step.
@@ -112,7 +112,7 @@ struct AssignReceivableArguments {
 #[command(group = clap::ArgGroup::new("discount").required(true).args(["price", "rate"]))]
 struct SellReceivableArgs {
     #[command(flatten)]
-    part: ReceivablePart,
+    part: ReceivablePartArguments,
     /// The price.
     #[arg(long, value_name = "AMOUNT")]
     price: Option<String>,
@@ -123,7 +123,7 @@ struct SellReceivableArgs {
 
 /// The part of a receivable that is assigned.
 #[derive(Args, Debug)]
-struct ReceivablePart {
+struct ReceivablePartArguments {
     /// The receivable's id.
     #[arg(value_name = "RECEIVABLE", value_parser = parse_id_or_iban)]
     receivable: u128,
@@ -154,7 +154,7 @@ fn parse_percent(text: &str) -> Result<Percent, ArgumentError> {
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
         ReceivableCommand::Confirm(options) => confirm_receivable(options, json),
-        ReceivableCommand::Assign(options) => assign_part(&options.part, json),
+        ReceivableCommand::Assign(options) => assign_receivable_part(&options.part, json),
         ReceivableCommand::Sell(options) => sell_receivable(options, json),
         ReceivableCommand::Show { receivable, books } => {
             show_receivable(*receivable, books.open()?.as_ref(), json)
@@ -172,7 +172,9 @@ fn confirm_receivable(options: &ConfirmReceivableArguments, json: bool) -> Resul
     let amount = parse_amount(&options.amount, ledger)?;
     let id = match options.id {
         Some(id) => id,
-        None => new_number_in_slot(*debtor, |id| Ok(look_up(connection.as_ref(), id)?.is_some()))?,
+        None => new_short_id_in_account_slot(*debtor, |id| {
+            Ok(look_up_receivable(connection.as_ref(), id)?.is_some())
+        })?,
     };
     let act = ReceivableAction::Confirm {
         supplier: AccountId::new(*supplier),
@@ -198,12 +200,15 @@ fn confirm_receivable(options: &ConfirmReceivableArguments, json: bool) -> Resul
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
 
-fn look_up(connection: &dyn Connection, receivable: u128) -> Result<Option<ReceivableResponse>, Failure> {
+fn look_up_receivable(
+    connection: &dyn Connection,
+    receivable: u128,
+) -> Result<Option<ReceivableResponse>, Failure> {
     Ok(connection.run_report(report_query::Receivables(vec![receivable]))?.pop().flatten())
 }
 
 fn require_receivable(connection: &dyn Connection, receivable: u128) -> Result<ReceivableResponse, Failure> {
-    look_up(connection, receivable)?.ok_or_else(|| {
+    look_up_receivable(connection, receivable)?.ok_or_else(|| {
         Failure::not_found(translate!(
             "cli-receivable-receivable-does-not-exist",
             receivable = print::format_id(receivable)
@@ -218,7 +223,7 @@ pub(crate) fn build_receivable_action(receivable_id: u128, act: ReceivableAction
 }
 
 /// Builds the assignment of a part, which is also the basis of a sale.
-fn build_assignment(part: &ReceivablePart, id: u128, amount: u128) -> Passing {
+fn build_assignment(part: &ReceivablePartArguments, id: u128, amount: u128) -> Passing {
     Passing {
         id,
         from: AccountId::new(part.from),
@@ -229,7 +234,7 @@ fn build_assignment(part: &ReceivablePart, id: u128, amount: u128) -> Passing {
     }
 }
 
-fn assign_part(part: &ReceivablePart, json: bool) -> Result<Exit, Failure> {
+fn assign_receivable_part(part: &ReceivablePartArguments, json: bool) -> Result<Exit, Failure> {
     let connection = part.books.open()?;
     let ledger = require_receivable(connection.as_ref(), part.receivable)?.ledger;
     let amount = parse_amount(&part.amount, ledger)?;
@@ -254,7 +259,9 @@ fn sell_receivable(options: &SellReceivableArgs, json: bool) -> Result<Exit, Fai
     let amount = parse_amount(&part.amount, ledger)?;
     let price = match (&options.price, options.rate) {
         (Some(price), _) => crate::order::parse_amount(price, ledger)?,
-        (None, Some(rate)) => discounted_amount(amount, rate, days_left(connection.as_ref(), &document)?)?,
+        (None, Some(rate)) => {
+            discounted_amount(amount, rate, days_until_due(connection.as_ref(), &document)?)?
+        }
         (None, None) => amount,
     };
     let id = part.id.unwrap_or_else(new_id);
@@ -274,7 +281,7 @@ fn sell_receivable(options: &SellReceivableArgs, json: bool) -> Result<Exit, Fai
 }
 
 /// Returns the number of days from the business date to a receivable's due date.
-fn days_left(connection: &dyn Connection, document: &ReceivableResponse) -> Result<u128, Failure> {
+fn days_until_due(connection: &dyn Connection, document: &ReceivableResponse) -> Result<u128, Failure> {
     let today = connection.day_end_status()?.business_date;
     let today = today.and_then(|date| Day::from_number(date.get())).ok_or_else(|| {
         Failure::rejected(text!("cli-receivable-ledger-has-no-business-date-yet"))

@@ -53,7 +53,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let schedule = schedule(&terms).map_err(|status| {
         Failure::rejected(format!("{}: {status}", status.field()))
             .with_status(status.name())
-            .with_help(i18n::terms_remedy("loan", status.name(), status.help()))
+            .with_help(i18n::remedy_for_invalid_terms("loan", status.name(), status.help()))
     })?;
     let cost = annual_cost(&terms, &schedule);
     print_stdout(&if arguments.table {

@@ -37,14 +37,14 @@ enum ScreeningCommand {
         /// The name of a person or an organisation, in any script.
         name: String,
         #[command(flatten)]
-        lists: ListArguments,
+        lists: SanctionsListArguments,
     },
     /// Screen the names of all customers. Exits 1 unless all are clear.
     #[command(after_help = "Example:
   fen screening customers --list sdn.xml --data ./books")]
     Customers {
         #[command(flatten)]
-        lists: ListArguments,
+        lists: SanctionsListArguments,
         #[command(flatten)]
         books: LedgerArguments,
     },
@@ -62,7 +62,7 @@ enum ScreeningCommand {
 }
 
 #[derive(Args, Debug)]
-struct ListArguments {
+struct SanctionsListArguments {
     /// A sanctions list of the UN, of OFAC or of the bank. Repeat the option for several lists.
     #[arg(long = "list", value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
@@ -75,7 +75,7 @@ fn file_error(path: &Path, error: impl Display) -> Failure {
     Failure::usage(format!("{}: {error}", path.display()))
 }
 
-impl ListArguments {
+impl SanctionsListArguments {
     fn load(&self) -> Result<Screener, Failure> {
         let read = |path: &PathBuf| {
             let file = std::fs::read(path).map_err(|error| file_error(path, error))?;
@@ -144,7 +144,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-fn screen_name(name: &str, lists: &ListArguments, json: bool) -> Result<Exit, Failure> {
+fn screen_name(name: &str, lists: &SanctionsListArguments, json: bool) -> Result<Exit, Failure> {
     let screener = lists.load()?;
     let result = screener.screen(name);
     print_stdout(&if json {
@@ -157,7 +157,11 @@ fn screen_name(name: &str, lists: &ListArguments, json: bool) -> Result<Exit, Fa
     Ok(if result.outcome == ScreeningOutcome::Clear { Exit::Done } else { Exit::Rejected })
 }
 
-fn screen_customers(lists: &ListArguments, books: &LedgerArguments, json: bool) -> Result<Exit, Failure> {
+fn screen_customers(
+    lists: &SanctionsListArguments,
+    books: &LedgerArguments,
+    json: bool,
+) -> Result<Exit, Failure> {
     let screener = lists.load()?;
     let _ledger = books.open()?;
     let (mut names, mut customers) = (Vec::new(), 0_u64);

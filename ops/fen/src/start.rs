@@ -75,7 +75,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let level = level.map_err(|_| Failure::usage("FEN_LOG must be error, warn, info, debug or trace"))?;
     let config = read_config(arguments).map_err(Failure::usage)?;
     if std::env::var_os("FEN_CREATE_ARCHIVE").is_some_and(|value| value == "1") {
-        create_archive(&config)?;
+        create_log_archive_directory(&config)?;
     }
     #[cfg(feature = "profiling")]
     fen_cluster::diagnostics::set_profiler(|duration| Ok(crate::profiler::capture_cpu_profile(duration)?));
@@ -90,7 +90,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
 
 /// Creates the log archive's directory. By default a node does not, because a missing directory means that the shared
 /// file system is not mounted. A container starts only after its volumes are mounted.
-fn create_archive(config: &Config) -> Result<(), Failure> {
+fn create_log_archive_directory(config: &Config) -> Result<(), Failure> {
     use std::os::unix::fs::DirBuilderExt as _;
     let Some(directory) = config.archive.as_ref().map(|archive| &archive.directory) else { return Ok(()) };
     if fen_objects::is_url(directory) {
@@ -116,14 +116,14 @@ enum StartConfigError {
 
 /// Reads the configuration, and applies the command line to it.
 fn read_config(arguments: &Arguments) -> Result<Config, StartConfigError> {
-    let config = with_test_timing(Config::read(&arguments.config)?);
+    let config = with_test_raft_timeouts(Config::read(&arguments.config)?);
     let Some(zone) = &arguments.zone else { return Ok(config) };
     config.with_zone(zone).map_err(StartConfigError::Zone)
 }
 
 /// In a debug build, `FEN_TEST_SLOW_ELECTIONS` replaces the default Raft timing. With the default, a stall of
 /// 200 ms causes an election, and nodes that share a saturated machine stall that long all the time.
-fn with_test_timing(mut config: Config) -> Config {
+fn with_test_raft_timeouts(mut config: Config) -> Config {
     let is_requested = cfg!(debug_assertions) && std::env::var_os("FEN_TEST_SLOW_ELECTIONS").is_some();
     if is_requested && config.tempo == TimingConfig::default() {
         config.tempo = TimingConfig { heartbeat_ms: 100, election_ms_min: 1_000, election_ms_max: 1_500 };
@@ -168,7 +168,7 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
         (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     let parent = async {
         if arguments.until_stdin_closes {
-            stdin_closed().await;
+            wait_for_stdin_close().await;
         } else {
             std::future::pending::<()>().await;
         }
@@ -195,7 +195,7 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
         }
     };
     tracing::info!("{node_label} is shutting down");
-    log::mark_stopping();
+    log::silence_raft_logs_for_shutdown();
     node.transfer_leaderships().await;
     node.stop().await;
     tracing::info!("{node_label} has stopped");
@@ -242,7 +242,7 @@ fn exec_installed_binary() -> Failure {
     restart_failure(command.args(arguments).exec())
 }
 
-async fn stdin_closed() {
+async fn wait_for_stdin_close() {
     // Use a dedicated thread, so that nothing else blocks on a read that may never return.
     let (sender, closed) = tokio::sync::oneshot::channel::<()>();
     std::thread::spawn(move || {

@@ -84,7 +84,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let account_id = AccountId::new(arguments.account.unwrap_or_default());
     let mut request = StatementQuery { account_id, period, direction, after: None, limit: arguments.limit };
-    let (connection, mut remittances) = arguments.books.open_with_texts()?;
+    let (connection, mut remittances) = arguments.books.open_with_remittance_store()?;
     // Until the ledger has a business date, dates follow the local calendar.
     let is_by_calendar = connection.day_end_status()?.business_date.is_none();
     if is_by_calendar && let Period::Booked { first, last } | Period::Valued { first, last } = period {
@@ -303,7 +303,7 @@ fn format_statement(
     };
     let lines = statement.lines.iter().enumerate().map(|(index, line)| {
         let reason = payment_narrative(
-            remittances.texts_for_line(line),
+            remittances.remittance_for_statement_line(line),
             line.transfer.credit_account_id == account.id,
         );
         let mut row = format_statement_row(line, account.id, ledger, reason);
@@ -346,7 +346,7 @@ fn format_statement_row(
             Some(reason) => reason,
             None => describe_transfer(transfer),
         },
-        transfer_name(transfer.id),
+        format_transfer_id(transfer.id),
         counterparty_name(other),
         debit,
         credit,
@@ -401,7 +401,8 @@ fn loan_statement(
         row.extend(requester_names.get(index).map(|requester| format_requester(requester.as_deref())));
         row
     });
-    let price = crate::loan::format_price(&loan_view).map(|price| price + "\n").unwrap_or_default();
+    let price =
+        crate::loan::format_rate_and_annual_cost(&loan_view).map(|price| price + "\n").unwrap_or_default();
     let state = i18n::display_name(&loan_view.state);
     let title = translate_line!(
         "cli-statement-loan-account-on",
@@ -416,6 +417,6 @@ fn loan_statement(
 }
 
 /// Formats a transfer id. The ids of the bank's own transfers mean nothing to users and are left blank.
-pub(crate) fn transfer_name(id: TransferId) -> String {
+pub(crate) fn format_transfer_id(id: TransferId) -> String {
     if id.get() >> 64 == u128::from(u64::MAX) { String::new() } else { print::format_id(id.get()) }
 }

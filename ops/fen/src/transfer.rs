@@ -198,7 +198,7 @@ fn require_reservation(connection: &dyn Connection, id: u128) -> Result<Transfer
 
 /// The status returned for reversing an event that belongs to no loan, because the reversal then has no loan
 /// id.
-const UNKNOWN_EVENT: &str = "id_must_not_be_zero";
+const UNKNOWN_LOAN_EVENT_STATUS: &str = "id_must_not_be_zero";
 
 /// Runs `fen post`.
 pub(crate) fn run_post_reservation(
@@ -267,7 +267,7 @@ pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Ex
     let Some(mut paid) = found.filter(|transfer| fen_ledger::loan_posting(transfer).is_none()) else {
         let (id, reversal) = payment::build_loan_event_reversal(arguments.id);
         let outcome = order::execute_loan_command(connection.as_ref(), reversal)?;
-        if outcome.status == UNKNOWN_EVENT {
+        if outcome.status == UNKNOWN_LOAN_EVENT_STATUS {
             return Err(Failure::not_found(translate!(
                 "cli-transfer-there-is-no-payment-or-loan-event",
                 event = name
@@ -290,7 +290,7 @@ pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Ex
             ))
         })?;
     }
-    let (id, outcome) = payment::reverse_operation_of(connection.as_ref(), &paid)?;
+    let (id, outcome) = payment::reverse_whole_operation(connection.as_ref(), &paid)?;
     let outcome = require_success(outcome)?;
     if fen_book::voucher::is_voucher(&paid) {
         let message = translate!("cli-voucher-reversed", id = print::format_id(paid.user_data_128));

@@ -8,7 +8,7 @@ mod cluster;
 pub(crate) use cluster::audit_cluster as found_in_cluster;
 
 use crate::books::{LedgerArguments, LedgerLocation};
-use crate::errors::{ledger_stopped, open_existing};
+use crate::errors::{ledger_stopped_failure, open_existing};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column, count};
 use crate::proof::check_stored_digests;
@@ -21,7 +21,7 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 /// The message printed if no errors were found.
-const PASSED_MESSAGE: &str =
+const VERIFICATION_PASSED_MESSAGE: &str =
     "Verification passed: every balance is the sum of its entries, debits equal credits.";
 
 /// The advice printed if errors were found.
@@ -56,12 +56,16 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
     };
     let ledger = open_existing(data)?;
-    let mut audit = ledger.audit().map_err(|error| ledger_stopped(&error))?;
+    let mut audit = ledger.audit().map_err(|error| ledger_stopped_failure(&error))?;
     audit.faults.extend(check_stored_digests(&ledger, data)?);
-    let digest = HEXLOWER.encode(&ledger.digest().map_err(|error| ledger_stopped(&error))?);
+    let digest = HEXLOWER.encode(&ledger.digest().map_err(|error| ledger_stopped_failure(&error))?);
     let mut notes: Vec<String> = ledger.unreadable_entries().iter().map(describe_invalid_entry).collect();
     notes.extend(
-        ledger.loan_findings().map_err(|error| ledger_stopped(&error))?.iter().map(ToString::to_string),
+        ledger
+            .loan_findings()
+            .map_err(|error| ledger_stopped_failure(&error))?
+            .iter()
+            .map(ToString::to_string),
     );
     let seconds = started_at.elapsed().as_secs_f64();
     let skipped: Vec<SkippedCommandReport> =
@@ -237,7 +241,7 @@ impl VerifyReport<'_> {
             out.push('\n');
         }
         out.push('\n');
-        out.push_str(if self.has_passed() { PASSED_MESSAGE } else { advice });
+        out.push_str(if self.has_passed() { VERIFICATION_PASSED_MESSAGE } else { advice });
         out + &format!("\ndigest {} ({:.1} s)\n", self.digest, self.seconds)
     }
 

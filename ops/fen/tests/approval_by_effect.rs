@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use crate::bank::{Bank, CNY, USD, account_of};
+use crate::bank::{Bank, CNY, USD, customer_account_id};
 
 use fen_access::Role;
 use fen_access::access::Scope;
@@ -25,7 +25,7 @@ fn assert_contains(output: &str, texts: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn approval_follows_the_effect() {
+async fn need_for_approval_depends_on_the_effect_of_a_request() {
     let mut bank = Bank::open();
     let small = Scope { ledgers: [CNY].into(), up_to: Some(5_000), ..Scope::default() };
     for (name, role, scope) in [
@@ -41,13 +41,13 @@ async fn approval_follows_the_effect() {
         bank.add_user(name, &[(role, scope)]).await;
     }
     bank.enforce_grants("sun").await;
-    reschedule_counts_with_the_debt(&bank);
-    reversal_of_held_funds_waits(&bank);
+    rescheduling_counts_the_whole_debt_against_the_limit(&bank);
+    reversal_of_held_funds_needs_approval(&bank);
     new_account_does_not_reveal_a_customer(&bank);
     approver_sees_every_payment(&bank);
 }
 
-fn reschedule_counts_with_the_debt(bank: &Bank) {
+fn rescheduling_counts_the_whole_debt_against_the_limit(bank: &Bank) {
     let reschedule = json!({"op": "reschedule", "id": 501, "loan_id": 17, "periods": 24});
     assert_contains(&exec(bank, "junior", &reschedule), &["proposal 1"]);
     assert_contains(
@@ -57,7 +57,7 @@ fn reschedule_counts_with_the_debt(bank: &Bank) {
     assert_contains(&bank.fen("li", &["approve", "1"]), &["created"]);
 }
 
-fn reversal_of_held_funds_waits(bank: &Bank) {
+fn reversal_of_held_funds_needs_approval(bank: &Bank) {
     assert_contains(
         &exec(bank, "bo", &transfers(&[payment(511, 1003, 700), payment(512, 1003, 300)])),
         &["created"],
@@ -77,7 +77,7 @@ fn reversal_of_held_funds_waits(bank: &Bank) {
 
 fn new_account_does_not_reveal_a_customer(bank: &Bank) {
     let open = |customer| {
-        let account = json!({"id": account_of(customer, 7).to_string(), "ledger": USD, "code": 1,
+        let account = json!({"id": customer_account_id(customer, 7).to_string(), "ledger": USD, "code": 1,
             "flags": ["debits_must_not_exceed_credits"]});
         exec(bank, "dollar", &json!({"op": "create_accounts", "events": [account]}))
     };

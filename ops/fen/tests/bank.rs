@@ -49,7 +49,7 @@ pub(crate) struct User {
 }
 
 /// Returns the id of one of a customer's several accounts.
-pub(crate) fn account_of(customer: u64, number: u64) -> u128 {
+pub(crate) fn customer_account_id(customer: u64, number: u64) -> u128 {
     u128::from(customer) << 64 | u128::from(number)
 }
 
@@ -110,7 +110,7 @@ impl Bank {
                 format!(",{{\"id\":\"{id}\",\"ledger\":{ledger},\"code\":1,\"flags\":[\"debits_must_not_exceed_credits\"]}}")
             });
             // The last two accounts belong to one customer.
-            let same_customer = [1, 2].map(|number| account_of(first, number));
+            let same_customer = [1, 2].map(|number| customer_account_id(first, number));
             let accounts = accounts.chain(same_customer.map(|id| {
                 format!(",{{\"id\":\"{id}\",\"ledger\":{ledger},\"code\":1,\"flags\":[\"debits_must_not_exceed_credits\"]}}")
             }));
@@ -142,7 +142,7 @@ impl Bank {
     }
 
     /// Returns a client with the certificate in a user's directory.
-    pub(crate) fn client_of(&self, name: &str) -> Client {
+    pub(crate) fn client_for_user(&self, name: &str) -> Client {
         self.client_at(&self.address, name)
     }
 
@@ -153,7 +153,7 @@ impl Bank {
 
     fn client_at(&self, address: &str, name: &str) -> Client {
         let directory = self.nodes.directory().join(name);
-        client(address, ClientSecurity::from_directory(&directory, fen_net::NODES_NAME).unwrap())
+        client(address, ClientSecurity::from_directory(&directory, fen_net::SHARED_NODE_DNS_NAME).unwrap())
     }
 
     pub(crate) async fn access_request(
@@ -161,7 +161,7 @@ impl Bank {
         name: &str,
         request: &AccessControlRequest,
     ) -> Result<AccessReply, String> {
-        match self.client_of(name).access(&serde_json::to_string(request).unwrap()).await {
+        match self.client_for_user(name).access(&serde_json::to_string(request).unwrap()).await {
             Ok(reply) => Ok(serde_json::from_str(&reply).unwrap()),
             Err(error) => Err(error.to_string()),
         }
@@ -182,7 +182,7 @@ impl Bank {
             };
             self.access_request("root", &AccessControlRequest::Order(order)).await.unwrap();
         }
-        let security = ClientSecurity::from_directory(&directory, fen_net::NODES_NAME).unwrap();
+        let security = ClientSecurity::from_directory(&directory, fen_net::SHARED_NODE_DNS_NAME).unwrap();
         let user = User {
             client: client(&self.address, security.clone()),
             security,
@@ -263,13 +263,13 @@ impl Bank {
 
     /// Makes a REST request with a user's certificate.
     pub(crate) fn rest(&self, name: &str, method: &str, path: &str, body: &str) -> (u16, String, String) {
-        let stream = over_tls(&self.address, &self.users[name].security);
+        let stream = connect_over_tls(&self.address, &self.users[name].security);
         exchange(stream, &self.address, (method, path), "Content-Type: application/json\r\n", body)
     }
 }
 
 /// Opens a TLS connection to a node, with the client's certificate if it has one.
-pub(crate) fn over_tls(address: &str, security: &ClientSecurity) -> impl Read + Write {
+pub(crate) fn connect_over_tls(address: &str, security: &ClientSecurity) -> impl Read + Write {
     let mut roots = RootCertStore::empty();
     for root in CertificateDer::pem_slice_iter(security.authority.as_bytes()) {
         roots.add(root.unwrap()).unwrap();
@@ -286,7 +286,7 @@ pub(crate) fn over_tls(address: &str, security: &ClientSecurity) -> impl Read + 
         let key = PrivateKeyDer::from_pem_slice(security.key.as_bytes()).unwrap();
         config.with_client_auth_cert(chain, key).unwrap()
     };
-    let server = ServerName::try_from(fen_net::NODES_NAME).unwrap();
+    let server = ServerName::try_from(fen_net::SHARED_NODE_DNS_NAME).unwrap();
     let connection = ClientConnection::new(Arc::new(config), server).unwrap();
     StreamOwned::new(connection, TcpStream::connect(address).unwrap())
 }

@@ -113,7 +113,7 @@ fn assert_all_created(reply: &Value) {
     }
 }
 
-const RULES: &str = "[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"7\"\n[open]\ncode = 2\n\
+const PROCESSING_RULES_TOML: &str = "[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"7\"\n[open]\ncode = 2\n\
                      [release]\nabove = \"100000\"\n[transfer]\ncode = 4\n";
 
 const LOAN_FILE_CSV: &str = "id,credit_account,loan_id,amount,periods\n\
@@ -126,7 +126,8 @@ const LOAN_FILE_CSV: &str = "id,credit_account,loan_id,amount,periods\n\
 #[test]
 fn loan_file_is_disbursed_once_and_reported() {
     let bank = Bank::open();
-    let (rules, file) = (bank.file("rules.toml", RULES), bank.file("loans.csv", LOAN_FILE_CSV));
+    let (rules, file) =
+        (bank.file("rules.toml", PROCESSING_RULES_TOML), bank.file("loans.csv", LOAN_FILE_CSV));
     let submit = ["submit", text(&file), "--rules", text(&rules), "--message-id", "LOANS-1", "--by", "anna"];
     let (exit, lines) = bank.batch(&submit);
     assert_eq!(exit, 1, "some items are rejected");
@@ -188,7 +189,7 @@ fn loan_file_is_disbursed_once_and_reported() {
 #[test]
 fn another_file_under_the_same_message_id_is_rejected() {
     let bank = Bank::open();
-    let rules = bank.file("rules.toml", RULES);
+    let rules = bank.file("rules.toml", PROCESSING_RULES_TOML);
     let (file, other) =
         (bank.file("a.csv", LOAN_FILE_CSV), bank.file("b.csv", &LOAN_FILE_CSV.replace("400.00", "700.00")));
     bank.batch(&["submit", text(&file), "--rules", text(&rules), "--message-id", "M"]);
@@ -277,25 +278,25 @@ fn lost_outcomes_are_rebuilt_from_the_file() {
 const ITEM_COUNT: u32 = 12_000;
 
 /// Kills a run of the file `MANY` partway through and returns the number of stored outcomes.
-fn kill_run(bank: &Bank) -> u64 {
+fn kill_file_run_partway(bank: &Bank) -> u64 {
     let file = bank.file("many.csv", &transfer_file_csv(ITEM_COUNT));
     let data = bank.data();
     let submit = ["batch", "submit", text(&file), "--message-id", "MANY", "--data", text(&data)];
     let mut child = fen::fen(&submit).stdout(std::process::Stdio::null()).spawn().unwrap();
     let deadline = Instant::now() + Duration::from_mins(1);
-    while outcomes_in(&data) < 2_048 && child.try_wait().unwrap().is_none() {
+    while count_stored_outcomes(&data) < 2_048 && child.try_wait().unwrap().is_none() {
         assert!(Instant::now() < deadline, "no progress within a minute");
         std::thread::sleep(Duration::from_millis(1));
     }
     child.kill().unwrap();
     child.wait().unwrap();
-    outcomes_in(&data)
+    count_stored_outcomes(&data)
 }
 
 /// Kills a run, applies `tamper` to its data directory, and resumes it to completion.
 fn kill_and_resume(tamper: impl Fn(&Path)) {
     let bank = Bank::open();
-    let (data, stored) = (bank.data(), kill_run(&bank));
+    let (data, stored) = (bank.data(), kill_file_run_partway(&bank));
     if stored < u64::from(ITEM_COUNT) {
         tamper(&data);
     }
@@ -313,7 +314,7 @@ fn kill_and_resume(tamper: impl Fn(&Path)) {
 }
 
 /// Returns the number of outcomes stored in the first file's directory.
-fn outcomes_in(data: &Path) -> u64 {
+fn count_stored_outcomes(data: &Path) -> u64 {
     let Ok(directories) = fs::read_dir(data.join("batches")) else { return 0 };
     let sizes =
         directories.flatten().filter_map(|directory| fs::metadata(directory.path().join("outcomes")).ok());
@@ -323,7 +324,7 @@ fn outcomes_in(data: &Path) -> u64 {
 #[test]
 fn large_file_needs_approval() {
     let bank = Bank::open();
-    let rules = bank.file("rules.toml", RULES);
+    let rules = bank.file("rules.toml", PROCESSING_RULES_TOML);
     let file = bank.file("large.csv", "id,credit_account,amount,periods\nL-1,1,200000.00,5\n");
     let submit = ["submit", text(&file), "--rules", text(&rules), "--message-id", "LARGE"];
     assert!(bank.rejection(&submit).contains("--by"));
@@ -377,7 +378,7 @@ fn control_sum_spans_currencies() {
 fn day_end_executes_each_file_on_its_day() {
     let bank = Bank::open();
     bank.day_end("2026-03-01");
-    let rules = bank.file("rules.toml", RULES);
+    let rules = bank.file("rules.toml", PROCESSING_RULES_TOML);
     let file = bank.file(
         "later.csv",
         "id,credit_account,amount,periods,on\nL-1,1,600.00,5,2026-03-04\nL-2,2,700.00,5,2026-03-06\n",

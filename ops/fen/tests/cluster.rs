@@ -13,8 +13,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
-const BANK: AccountId = AccountId::new(1);
-const ANNA: AccountId = AccountId::new(2);
+const BANK_ACCOUNT: AccountId = AccountId::new(1);
+const ANNA_ACCOUNT: AccountId = AccountId::new(2);
 const CNY: LedgerCode = LedgerCode::new(156);
 const TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -79,8 +79,8 @@ impl Drop for DevClusterProcess {
 fn pay(id: u64) -> Transfer {
     Transfer {
         id: TransferId::new(u128::from(id)),
-        debit_account_id: BANK,
-        credit_account_id: ANNA,
+        debit_account_id: BANK_ACCOUNT,
+        credit_account_id: ANNA_ACCOUNT,
         amount: Amount::new(1),
         ledger: CNY,
         code: Code::new(1),
@@ -90,7 +90,7 @@ fn pay(id: u64) -> Transfer {
 
 async fn open(client: &Client) {
     let account = |id| Account { id, ledger: CNY, code: Code::new(1), ..Account::default() };
-    client.create_accounts(&[account(BANK), account(ANNA)]).await.unwrap();
+    client.create_accounts(&[account(BANK_ACCOUNT), account(ANNA_ACCOUNT)]).await.unwrap();
 }
 
 async fn leader(client: &Client) -> u64 {
@@ -106,14 +106,14 @@ async fn leader(client: &Client) -> u64 {
 
 /// Progress counters shared by the payers.
 #[derive(Default)]
-struct Progress {
+struct PaymentProgress {
     acknowledged: AtomicU64,
     longest_gap_ms: AtomicU64,
     last_response: Mutex<Option<Instant>>,
     stop: AtomicBool,
 }
 
-async fn pay_until_stopped(client: Client, progress: Arc<Progress>, payer: u64) -> Vec<u64> {
+async fn pay_until_stopped(client: Client, progress: Arc<PaymentProgress>, payer: u64) -> Vec<u64> {
     let mut done = Vec::new();
     let mut id = payer << 32;
     while !progress.stop.load(Ordering::Relaxed) {
@@ -129,7 +129,7 @@ async fn pay_until_stopped(client: Client, progress: Arc<Progress>, payer: u64) 
     done
 }
 
-async fn wait_for_responses(progress: &Progress, more: u64) {
+async fn wait_for_responses(progress: &PaymentProgress, more: u64) {
     let goal = progress.acknowledged.load(Ordering::Relaxed) + more;
     let waiting = async {
         while progress.acknowledged.load(Ordering::Relaxed) < goal {
@@ -145,7 +145,7 @@ async fn acknowledged_transfers_survive_kills_exactly_once() {
     let dev = DevClusterProcess::start(directory.path());
     let client = dev.client();
     open(&client).await;
-    let progress = Arc::new(Progress::default());
+    let progress = Arc::new(PaymentProgress::default());
     let payers: Vec<_> = (1..=8)
         .map(|payer| {
             let client = dev.client();
@@ -199,7 +199,7 @@ async fn acknowledged_transfers_survive_kills_exactly_once() {
             "every acknowledged transfer exists"
         );
     }
-    let accounts = client.lookup_accounts(&[BANK, ANNA]).await.unwrap();
+    let accounts = client.lookup_accounts(&[BANK_ACCOUNT, ANNA_ACCOUNT]).await.unwrap();
     let (bank, anna) = (accounts[0].unwrap(), accounts[1].unwrap());
     assert_eq!(anna.credits_posted.get(), ids.len() as u128, "every transfer is posted once");
     assert_eq!(bank.debits_posted, anna.credits_posted);

@@ -203,7 +203,7 @@ fn receipt_shows_what_was_paid_and_when() {
 }
 
 #[test]
-fn loan_letters_follow_the_product_and_the_state() {
+fn loan_letters_depend_on_the_product_and_the_loan_state() {
     let bank = Bank::new();
     for (loan, collects) in [(6, false), (7, true)] {
         let product = format!(

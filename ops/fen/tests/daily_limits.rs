@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
-use crate::bank::{Bank, CNY, account_of};
+use crate::bank::{Bank, CNY, customer_account_id};
 
 use fen_access::Role;
 use fen_access::access::Scope;
@@ -70,7 +70,7 @@ async fn bank() -> Bank {
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_calls_on_two_nodes_share_the_daily_limit() {
     let bank = bank().await;
-    let clients = [bank.client_of("anna"), bank.second_node_client("anna")];
+    let clients = [bank.client_for_user("anna"), bank.second_node_client("anna")];
     // Each payment is 30.00, so three fit within the limit.
     let both = |customer: u64| {
         let (id, to) = (customer * 100, 3_001 + customer % 10);
@@ -103,7 +103,7 @@ async fn concurrent_calls_on_two_nodes_share_the_daily_limit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn posted_reservations_count_once_on_any_shard() {
     let bank = bank().await;
-    let (anna, bo) = (bank.client_of("anna"), bank.client_of("bo"));
+    let (anna, bo) = (bank.client_for_user("anna"), bank.client_for_user("bo"));
     for customer in CUSTOMERS {
         let reservation = with_pending_flag(&payment(customer * 100, customer, 3_001 + customer % 10, 3_000));
         let reply = reply_text(&bo, &reservation).await;
@@ -136,7 +136,7 @@ async fn posted_reservations_count_once_on_any_shard() {
     assert!(reply_text(&anna, &payment(300_004, 3_004, 3_002, 1)).await.contains("it waits as proposal"));
     // Posting a pending chain counts too. Two accounts of one customer are on the same shard.
     let for_one_customer = |line: &str| {
-        let [own, second] = [1, 2].map(|number| format!("\"{}\"", account_of(1_000, number)));
+        let [own, second] = [1, 2].map(|number| format!("\"{}\"", customer_account_id(1_000, number)));
         line.replace("\"7\"", &own).replace("\"8\"", &second)
     };
     assert!(

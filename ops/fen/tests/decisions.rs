@@ -130,7 +130,7 @@ nonsense
 }
 
 #[test]
-fn stop_file_refers_all_decisions() {
+fn stop_file_refers_all_applications_to_manual_review() {
     let directory = tempfile::tempdir().unwrap();
     for name in ["policy.toml", "risk.txt"] {
         std::fs::copy(example(&format!("berka/{name}")), directory.path().join(name)).unwrap();
@@ -329,7 +329,7 @@ fn recorded_decisions_are_reproducible() {
 /// Facts signed by a data source are used while the customer's consent is valid, and only that source may
 /// supply them.
 #[test]
-fn shared_facts_require_valid_consent() {
+fn third_party_data_requires_valid_customer_consent() {
     let directory = tempfile::tempdir().unwrap();
     let (policy, data_dir) = (example("shared/policy.toml"), directory.path().join("books"));
     let cases = std::fs::read_to_string(example("shared/cases.jsonl")).unwrap();

@@ -9,21 +9,24 @@
 #[path = "documents/page.rs"]
 mod page;
 
-use crate::fen::SLOW_ELECTIONS;
+use crate::fen::SLOW_ELECTIONS_ENV_VAR;
 use fen_cluster::local::LocalClusterLayout;
-use page::{Block, Directive, Page, calls_in, code_in, links_in, output_matches};
+use page::{
+    CodeBlockDirective, Page, ShellCodeBlock, fen_invocations, inline_code_spans, output_matches,
+    repository_link_targets,
+};
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Output, Stdio};
 
-const FEN: &str = env!("CARGO_BIN_EXE_fen");
+const FEN_BINARY: &str = env!("CARGO_BIN_EXE_fen");
 
 /// The pages whose commands are run.
-const EXECUTED_PAGES: [&str; 2] = ["README.md", "docs"];
+const PAGES_WITH_EXECUTED_COMMANDS: [&str; 2] = ["README.md", "docs"];
 
 /// Additional pages whose terminology and references are checked.
-const CHECKED_PAGES: [&str; 5] = [
+const LINT_ONLY_PAGES: [&str; 5] = [
     "ARCHITECTURE.md",
     "ops/design-decisions",
     "ops/runbooks",
@@ -75,13 +78,13 @@ fn assert_no_problems(problems: &[String]) {
 
 /// Builds a shell command with a timeout, in which `fen` is the binary under test.
 fn shell(directory: &Path, script: &str) -> Command {
-    let programs = Path::new(FEN).parent().unwrap().display();
+    let programs = Path::new(FEN_BINARY).parent().unwrap().display();
     let path = std::env::var("PATH").unwrap_or_default();
     let mut command = Command::new("timeout");
     command.args(["120", "sh", "-eu", "-c", script]).current_dir(directory);
     // The system's temporary directory may be in memory, which benchmarks reject.
     command.env("TMPDIR", env!("CARGO_TARGET_TMPDIR"));
-    command.env("PATH", format!("{programs}:{path}")).env(SLOW_ELECTIONS, "1").stdin(Stdio::null());
+    command.env("PATH", format!("{programs}:{path}")).env(SLOW_ELECTIONS_ENV_VAR, "1").stdin(Stdio::null());
     command
 }
 
@@ -94,10 +97,10 @@ struct BackgroundCommand {
 impl BackgroundCommand {
     /// Starts the command and waits until it prints a line containing `until`.
     fn start(directory: &Path, command: &str, until: &str) -> Result<Self, String> {
-        let mut child = Command::new(FEN)
+        let mut child = Command::new(FEN_BINARY)
             .args(command.split_whitespace().skip(1))
             .current_dir(directory)
-            .env(SLOW_ELECTIONS, "1")
+            .env(SLOW_ELECTIONS_ENV_VAR, "1")
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
@@ -125,17 +128,19 @@ fn run(page: &Page) -> Vec<String> {
     let port = LocalClusterLayout::reserve_base_port(3).unwrap();
     let mut background = Vec::new();
     let mut problems = Vec::new();
-    for Block { line, directive: mark, script, output } in page.blocks() {
+    for ShellCodeBlock { line, directive: mark, script, output } in page.blocks() {
         // Other tests may be running a cluster at the same time.
         let script = script
             .replace("127.0.0.1:7001", &format!("127.0.0.1:{port}"))
             .replace("fen dev ", &format!("fen dev --port {port} "));
         let problem = match mark {
-            Directive::NotRun => None,
-            Directive::Background { until } => BackgroundCommand::start(directory.path(), &script, &until)
-                .map(|child| background.push(child))
-                .err(),
-            Directive::Runs { exit } => {
+            CodeBlockDirective::NotRun => None,
+            CodeBlockDirective::Background { until } => {
+                BackgroundCommand::start(directory.path(), &script, &until)
+                    .map(|child| background.push(child))
+                    .err()
+            }
+            CodeBlockDirective::Runs { exit } => {
                 let Output { status, stdout, .. } =
                     shell(directory.path(), &format!("exec 2>&1\n{script}")).output().unwrap();
                 let printed = String::from_utf8_lossy(&stdout);
@@ -157,7 +162,7 @@ fn run(page: &Page) -> Vec<String> {
 /// election just when the page expects it to be healthy.
 fn run_with_retries(page: &Page) -> Vec<String> {
     let has_cluster =
-        page.blocks().iter().any(|block| matches!(block.directive, Directive::Background { .. }));
+        page.blocks().iter().any(|block| matches!(block.directive, CodeBlockDirective::Background { .. }));
     let mut problems = run(page);
     for _retry in 0..2 {
         if problems.is_empty() || !has_cluster {
@@ -171,7 +176,9 @@ fn run_with_retries(page: &Page) -> Vec<String> {
 #[test]
 fn documented_commands_run() {
     // Run sequentially, because several clusters at once would make each other unhealthy.
-    assert_no_problems(&pages(&EXECUTED_PAGES).iter().flat_map(run_with_retries).collect::<Vec<_>>());
+    assert_no_problems(
+        &pages(&PAGES_WITH_EXECUTED_COMMANDS).iter().flat_map(run_with_retries).collect::<Vec<_>>(),
+    );
 }
 
 /// Returns the parser's error if `fen` would reject a command. A placeholder such as `N` counts as a valid
@@ -179,7 +186,7 @@ fn documented_commands_run() {
 fn parse_error(call: &str) -> Option<String> {
     let words = call.split_whitespace().skip(1);
     let words = words.take_while(|word| !word.starts_with(['<', '>', '#'])).filter(|word| *word != "...");
-    let output = Command::new(FEN).args(words).arg("--help").stdin(Stdio::null()).output().unwrap();
+    let output = Command::new(FEN_BINARY).args(words).arg("--help").stdin(Stdio::null()).output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     let value = errors.split_once("invalid value '").and_then(|(_, value)| value.chars().next());
     let is_placeholder = value.is_some_and(|first| first.is_ascii_uppercase() || first == '$');
@@ -210,13 +217,15 @@ fn referenced_commands_files_and_sections_exist() {
     let mut problems = Vec::new();
     // Many pages mention the same command, so check each only once.
     let mut calls: BTreeMap<String, String> = BTreeMap::new();
-    for page in pages(&[&EXECUTED_PAGES[..], &CHECKED_PAGES[..]].concat()) {
-        for block in page.blocks().iter().filter(|block| block.directive == Directive::NotRun) {
-            calls.extend(calls_in(&block.script).into_iter().map(|call| (call, location(&page, block.line))));
+    for page in pages(&[&PAGES_WITH_EXECUTED_COMMANDS[..], &LINT_ONLY_PAGES[..]].concat()) {
+        for block in page.blocks().iter().filter(|block| block.directive == CodeBlockDirective::NotRun) {
+            calls.extend(
+                fen_invocations(&block.script).into_iter().map(|call| (call, location(&page, block.line))),
+            );
         }
         for (line, text) in page.prose() {
             let source_line = location(&page, line);
-            for code in code_in(text) {
+            for code in inline_code_spans(text) {
                 if code.starts_with("fen ") {
                     calls.insert(code.to_owned(), source_line.clone());
                 } else if is_path(code) && !root().join(code).exists() {
@@ -224,7 +233,7 @@ fn referenced_commands_files_and_sections_exist() {
                 }
             }
             problems.extend(
-                links_in(text)
+                repository_link_targets(text)
                     .filter_map(|link| link_problem(&page, link))
                     .map(|problem| format!("{source_line}: {problem}")),
             );
@@ -238,7 +247,7 @@ fn referenced_commands_files_and_sections_exist() {
 
 /// Returns the name and help text of a command and of all its subcommands.
 fn collect_help_texts(command: &[String]) -> Vec<(String, String)> {
-    let output = Command::new(FEN).args(command).arg("--help").output().unwrap();
+    let output = Command::new(FEN_BINARY).args(command).arg("--help").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     let subcommands =
         text.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
@@ -271,7 +280,7 @@ fn find_jargon(text: &str) -> Vec<String> {
 #[test]
 fn pages_and_help_use_standard_terms() {
     assert_eq!(find_jargon("Scribes `cluster/raft/src/scribe.rs` write"), ["'scribe': write log writer"]);
-    let pages = pages(&[&EXECUTED_PAGES[..], &CHECKED_PAGES[..], &["CHANGELOG.md"]].concat());
+    let pages = pages(&[&PAGES_WITH_EXECUTED_COMMANDS[..], &LINT_ONLY_PAGES[..], &["CHANGELOG.md"]].concat());
     let texts = pages.into_iter().map(|page| (location(&page, 1), page.text));
     let all: Vec<_> = texts.chain(collect_help_texts(&[])).collect();
     assert!(all.len() > 80, "expected many pages and commands, found {}", all.len());

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 
 /// Every detail of the customer contains this text, so one search finds them all.
-const MARKER: &str = "xanthippe";
+const PERSONAL_DATA_MARKER: &str = "xanthippe";
 /// How much of a file is searched. The rest of a larger file is preallocated space.
 const SEARCHED_BYTES_MAX: u64 = 256 << 10;
 
@@ -26,7 +26,8 @@ fn files_with_marker(path: &Path) -> Vec<PathBuf> {
     // The node may have removed the file in the meantime.
     let _read = File::open(path).and_then(|file| file.take(SEARCHED_BYTES_MAX).read_to_end(&mut bytes));
     let text = String::from_utf8_lossy(&bytes);
-    let is_found = text.contains(&MARKER[1..]) || text.contains(&MARKER[1..].to_uppercase());
+    let is_found =
+        text.contains(&PERSONAL_DATA_MARKER[1..]) || text.contains(&PERSONAL_DATA_MARKER[1..].to_uppercase());
     is_found.then(|| path.to_owned()).into_iter().collect()
 }
 
@@ -94,7 +95,7 @@ fn erased_details_are_in_no_file() {
     let trail: String = audit.filter_map(|file| fs::read_to_string(file.path()).ok()).collect();
     assert!(trail.contains("customers by name"), "the searches are audited: {trail}");
     let log = fs::read_to_string(nodes.directory().join("node.log")).unwrap();
-    assert!(!log.is_empty() && !log.to_lowercase().contains(MARKER));
+    assert!(!log.is_empty() && !log.to_lowercase().contains(PERSONAL_DATA_MARKER));
     let control = nodes.directory().join("names/control");
     fs::write(&control, "Xanthippe").unwrap();
     assert_eq!(files_with_marker(nodes.directory()), [control]);

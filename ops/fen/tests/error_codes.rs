@@ -14,18 +14,18 @@ use fen_api::{ErrorCode, with_code};
 use fen_book::AccountId;
 use serde_json::Value;
 
-const CODES_AS_MESSAGES: [(&str, &str); 1] = [("FEN_TEST_CODES_AS_MESSAGES", "1")];
-const WRITE_OFF: &str = r#"{"op":"write_off","id":"555","loan_id":"17"}"#;
+const CODES_AS_MESSAGES_ENV: [(&str, &str); 1] = [("FEN_TEST_CODES_AS_MESSAGES", "1")];
+const WRITE_OFF_COMMAND: &str = r#"{"op":"write_off","id":"555","loan_id":"17"}"#;
 
 /// Returns the error object in the last line of a command's output or of a response body.
-fn error_in(output: &str) -> Value {
+fn parse_error_object(output: &str) -> Value {
     let line = output.lines().last().unwrap_or_default();
     serde_json::from_str::<Value>(line).unwrap_or_else(|_| panic!("{output}"))["error"].take()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn approval_and_permission_do_not_depend_on_messages() {
-    let mut bank = Bank::with_environment(1, 1, &CODES_AS_MESSAGES);
+    let mut bank = Bank::with_environment(1, 1, &CODES_AS_MESSAGES_ENV);
     let small = Scope { ledgers: [CNY].into(), up_to: Some(5_000), ..Scope::default() };
     bank.add_user("anna", &[(Role::Teller, small)]).await;
     for (name, role) in [
@@ -38,27 +38,30 @@ async fn approval_and_permission_do_not_depend_on_messages() {
     }
     bank.enforce_grants("sun").await;
 
-    let pending = with_code(bank.users["li"].client.execute(WRITE_OFF)).await.unwrap_err();
+    let pending = with_code(bank.users["li"].client.execute(WRITE_OFF_COMMAND)).await.unwrap_err();
     assert_eq!(pending.to_string(), "rejected: awaiting_approval");
     assert_eq!(pending.code, ErrorCode::AwaitingApproval { proposal: 1 });
-    let denied = with_code(bank.users["sub"].client.execute(WRITE_OFF)).await.unwrap_err();
+    let denied = with_code(bank.users["sub"].client.execute(WRITE_OFF_COMMAND)).await.unwrap_err();
     assert_eq!(denied.code, ErrorCode::PermissionDenied);
 
-    let (status, _, body) = bank.rest("li", "POST", "/v1/commands", WRITE_OFF);
-    let pending = error_in(&body);
+    let (status, _, body) = bank.rest("li", "POST", "/v1/commands", WRITE_OFF_COMMAND);
+    let pending = parse_error_object(&body);
     assert_eq!(
         (status, &pending["code"], &pending["proposal"]),
         (403, &"awaiting_approval".into(), &1.into())
     );
     let (status, head, body) = bank.rest("li", "GET", "/v1/no-such-path", "");
-    assert_eq!((status, &error_in(&body)["code"]), (404, &"not_found".into()));
+    assert_eq!((status, &parse_error_object(&body)["code"]), (404, &"not_found".into()));
     assert!(head.contains("fen-error-code: not_found"), "{head}");
 
-    let pending = error_in(&bank.fen("anna", &["pay", "1001", "1002", "100.00", "--json"]));
+    let pending = parse_error_object(&bank.fen("anna", &["pay", "1001", "1002", "100.00", "--json"]));
     assert_eq!((&pending["code"], &pending["proposal"]), (&"awaiting_approval".into(), &2.into()));
-    assert_eq!(error_in(&bank.fen("sub", &["approve", "1", "--json"]))["code"], "permission_denied");
     assert_eq!(
-        error_in(&bank.fen("anna", &["cluster", "drain", "--node", "9", "--json"]))["code"],
+        parse_error_object(&bank.fen("sub", &["approve", "1", "--json"]))["code"],
+        "permission_denied"
+    );
+    assert_eq!(
+        parse_error_object(&bank.fen("anna", &["cluster", "drain", "--node", "9", "--json"]))["code"],
         "not_found"
     );
     let file = "id,act,debit_account,credit_account,creditor_name,amount,currency\nS-2,transfer,1001,1002,Payee,1.00,CNY\n";
@@ -82,7 +85,7 @@ async fn approval_and_permission_do_not_depend_on_messages() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shard_without_a_quorum_is_named() {
-    let mut bank = Bank::with_environment(2, 1, &CODES_AS_MESSAGES);
+    let mut bank = Bank::with_environment(2, 1, &CODES_AS_MESSAGES_ENV);
     bank.add_user("anna", &[]).await;
     bank.log_in("anna").await;
     bank.kill(2);
@@ -91,7 +94,7 @@ async fn shard_without_a_quorum_is_named() {
     std::thread::scope(|scope| {
         scope.spawn(|| {
             let (status, head, body) = bank.rest("anna", "GET", "/v1/accounts/1001", "");
-            let error = error_in(&body);
+            let error = parse_error_object(&body);
             assert_eq!(
                 (status, &error["code"], &error["shard"]),
                 (503, &"shard_unavailable".into(), &1.into())
@@ -100,7 +103,7 @@ async fn shard_without_a_quorum_is_named() {
         });
         scope.spawn(|| {
             // This command reads the cluster directory. Those that read a shard retry for two minutes.
-            let error = error_in(&bank.fen("anna", &["proposals", "--json"]));
+            let error = parse_error_object(&bank.fen("anna", &["proposals", "--json"]));
             assert_eq!(error["code"], "unavailable", "{error}");
         });
         scope.spawn(|| assert_eq!(bank.browse("anna", "GET", "/console/accounts/1001", "").0, 503));

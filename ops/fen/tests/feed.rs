@@ -31,7 +31,7 @@ fn create_ledger(data: &Path) {
     assert_eq!(session.finish(), 0);
 }
 
-fn run_on(data: &Path, arguments: &[&str]) -> (i32, String, String) {
+fn run_on_data_directory(data: &Path, arguments: &[&str]) -> (i32, String, String) {
     let mut all = arguments.to_vec();
     all.extend(["--data", text(data)]);
     let output = run(&all, b"");
@@ -48,7 +48,7 @@ fn feed_turnover_and_past_trial_balance_are_correct() {
     let data = directory.path();
     create_ledger(data);
 
-    let (exit, output, _) = run_on(data, &["feed"]);
+    let (exit, output, _) = run_on_data_directory(data, &["feed"]);
     let all = lines(&output);
     let kinds: Vec<&str> = all.iter().map(|line| line["change"].as_str().unwrap()).collect();
     assert_eq!(
@@ -61,23 +61,23 @@ fn feed_turnover_and_past_trial_balance_are_correct() {
     assert_eq!(all[0]["account"]["id"], json!("1"));
     assert_eq!(all[0]["account"]["debits_posted"], json!("0"), "the account is shown as it was when opened");
     let from = all[2]["position"].as_str().unwrap();
-    assert_eq!(lines(&run_on(data, &["feed", "--from", from]).1), all[3..]);
-    assert_eq!(lines(&run_on(data, &["feed", "--limit", "1"]).1), all[..1]);
-    assert_eq!(lines(&run_on(data, &["feed", "--code", "8"]).1), all[6..]);
-    let (exit, _, output) = run_on(data, &["feed", "--from", "1.1.5"]);
+    assert_eq!(lines(&run_on_data_directory(data, &["feed", "--from", from]).1), all[3..]);
+    assert_eq!(lines(&run_on_data_directory(data, &["feed", "--limit", "1"]).1), all[..1]);
+    assert_eq!(lines(&run_on_data_directory(data, &["feed", "--code", "8"]).1), all[6..]);
+    let (exit, _, output) = run_on_data_directory(data, &["feed", "--from", "1.1.5"]);
     assert!(exit == 1 && output.contains("another ledger or shard"), "{exit} {output}");
-    assert_eq!(run_on(data, &["feed", "--from", "x"]).0, 2);
+    assert_eq!(run_on_data_directory(data, &["feed", "--from", "x"]).0, 2);
 
-    let (exit, output, _) = run_on(data, &["turnover", "--by-day", "--json"]);
+    let (exit, output, _) = run_on_data_directory(data, &["turnover", "--by-day", "--json"]);
     let found: Value = serde_json::from_str(&output).unwrap();
     let line = |date: &str, code, posted: &str| json!({"date": date, "ledger": 156, "code": code, "posted_count": 1, "posted": posted, "reserved_count": 0, "reserved": "0"});
     assert_eq!(exit, 0);
     assert_eq!(found["lines"], json!([line("2026-03-02", 9, "10000"), line("2026-03-03", 8, "2500")]));
-    let (_, output, _) = run_on(data, &["turnover", "--from", "2026-03-03"]);
+    let (_, output, _) = run_on_data_directory(data, &["turnover", "--from", "2026-03-03"]);
     assert!(output.contains("25.00") && !output.contains("100.00"), "{output}");
 
     for (as_of, debits) in [("2026-03-01", "0"), ("2026-03-02", "10000"), ("2026-03-03", "12500")] {
-        let (exit, output, _) = run_on(data, &["trial-balance", "--as-of", as_of, "--json"]);
+        let (exit, output, _) = run_on_data_directory(data, &["trial-balance", "--as-of", as_of, "--json"]);
         let found: Value = serde_json::from_str(&output).unwrap();
         assert_eq!((exit, &found["balanced"]), (0, &json!(true)));
         assert_eq!(found["lines"][0]["debits"], json!(debits), "{as_of}");
@@ -85,7 +85,7 @@ fn feed_turnover_and_past_trial_balance_are_correct() {
 }
 
 #[test]
-fn follower_receives_writes_from_other_processes() {
+fn feed_subscriber_receives_writes_from_other_processes() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path();
     create_ledger(data);
@@ -146,7 +146,7 @@ fn ledger_rebuilt_from_the_feed_has_the_same_balances() {
     }
     assert_eq!(session.finish(), 0);
 
-    let (exit, output, _) = run_on(data, &["feed"]);
+    let (exit, output, _) = run_on_data_directory(data, &["feed"]);
     let all = lines(&output);
     assert_eq!(exit, 0);
     let operations: Vec<String> = all
@@ -191,7 +191,7 @@ fn ledger_rebuilt_from_the_feed_has_the_same_balances() {
         let stored = (amount(&account["debits_posted"]), amount(&account["credits_posted"]));
         assert_eq!((rebuilt_account.debits, rebuilt_account.credits), stored, "{account}");
     }
-    let (_, output, _) = run_on(data, &["trial-balance", "--json"]);
+    let (_, output, _) = run_on_data_directory(data, &["trial-balance", "--json"]);
     let found: Value = serde_json::from_str(&output).unwrap();
     let debits: u128 = found["lines"].as_array().unwrap().iter().map(|line| amount(&line["debits"])).sum();
     assert_eq!(debits, rebuilt.values().map(|rebuilt_account| rebuilt_account.debits).sum::<u128>());
@@ -200,13 +200,17 @@ fn ledger_rebuilt_from_the_feed_has_the_same_balances() {
     // changes.
     for (index, line) in all.iter().enumerate() {
         let from = line["position"].as_str().unwrap();
-        assert_eq!(lines(&run_on(data, &["feed", "--from", from]).1), all[index + 1..], "from {from}");
+        assert_eq!(
+            lines(&run_on_data_directory(data, &["feed", "--from", from]).1),
+            all[index + 1..],
+            "from {from}"
+        );
     }
-    let product_lines = lines(&run_on(data, &["feed", "--product", "7"]).1);
+    let product_lines = lines(&run_on_data_directory(data, &["feed", "--product", "7"]).1);
     let count = |lines: &[Value], op: &str| lines.iter().filter(|line| line["command"]["op"] == op).count();
     for (op, times) in [("put_product", 1), ("charge", 1), ("waive", 1), ("reschedule", 1), ("set_limits", 0)]
     {
         assert_eq!(count(&product_lines, op), times, "{op}");
     }
-    assert_eq!(lines(&run_on(data, &["feed", "--code", "9302"]).1).len(), 2);
+    assert_eq!(lines(&run_on_data_directory(data, &["feed", "--code", "9302"]).1).len(), 2);
 }

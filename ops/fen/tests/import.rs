@@ -283,7 +283,7 @@ fn killed_import_resumes_to_the_same_result() {
 
     let mut import =
         fen(&[]).args(bank.arguments("killed")).args(["--batch", "5"]).stdout(Stdio::null()).spawn().unwrap();
-    while !has_mark(&bank.path("killed/imports")) && import.try_wait().unwrap().is_none() {
+    while !has_import_progress_file(&bank.path("killed/imports")) && import.try_wait().unwrap().is_none() {
         std::thread::sleep(std::time::Duration::from_millis(1));
     }
     import.kill().unwrap();
@@ -297,7 +297,7 @@ fn killed_import_resumes_to_the_same_result() {
     assert!(present > 0, "nothing had been posted before the kill");
 }
 
-fn has_mark(imports: &Path) -> bool {
+fn has_import_progress_file(imports: &Path) -> bool {
     let entries = fs::read_dir(imports).into_iter().flatten().flatten();
     entries.into_iter().any(|entry| entry.path().extension().is_some_and(|extension| extension == "mark"))
 }

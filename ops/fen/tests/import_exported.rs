@@ -96,7 +96,7 @@ fn query_json(data: &Path, arguments: &[&str]) -> Value {
 
 /// Creates a ledger with loans that are in arrears, prepaid, charged and rescheduled, plus a limit and an
 /// expiring reservation.
-fn create_busy_ledger(data: &Path) {
+fn create_ledger_with_loan_activity(data: &Path) {
     create_ledger(data);
     let event = |op: &str, id: u32, loan: u32, on: &str, extra_fields: Value| {
         let mut event =
@@ -169,7 +169,7 @@ fn full_bank_export_round_trips() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);
     let (old, new) = (path("old"), path("new"));
-    create_busy_ledger(&old);
+    create_ledger_with_loan_activity(&old);
     let files = ["accounts", "transfers", "loans"].map(|kind| (kind, path(kind)));
     for (kind, file) in &files {
         let output = run(&["export", "--data", text(&old), "--what", kind, "--out", text(file)], b"");
@@ -210,7 +210,7 @@ fn full_bank_export_round_trips() {
 
 /// Creates loans of several products in every possible state, each disbursed to its own account.
 fn create_loans_in_every_state(data: &Path) {
-    const LOANS: u32 = 36;
+    const LOAN_COUNT: u32 = 36;
     let mut id = 100_000;
     let mut event = |op: &str, loan: u32, on: &str, extra_fields: Value| {
         id += 1;
@@ -220,8 +220,8 @@ fn create_loans_in_every_state(data: &Path) {
         event
     };
     let account = |loan: u32| (1_000 + loan).to_string();
-    let opened = (1..=LOANS).map(|loan| json!({"id": account(loan), "ledger": 156, "code": 2, "flags": ["debits_must_not_exceed_credits"]}));
-    let funded = (1..=LOANS).map(|loan| {
+    let opened = (1..=LOAN_COUNT).map(|loan| json!({"id": account(loan), "ledger": 156, "code": 2, "flags": ["debits_must_not_exceed_credits"]}));
+    let funded = (1..=LOAN_COUNT).map(|loan| {
         json!({"id": (5_000 + loan).to_string(), "debit_account_id": "1", "credit_account_id": account(loan),
         "amount": "500000", "ledger": 156, "code": 9})
     });
@@ -250,14 +250,14 @@ fn create_loans_in_every_state(data: &Path) {
         put.as_object_mut().unwrap().extend(extra_fields.as_object().unwrap().clone());
         commands.push(put);
     }
-    for loan in 1..=LOANS {
+    for loan in 1..=LOAN_COUNT {
         let (op, product) = if loan % 12 == 11 { ("open_line", 14) } else { ("disburse", 11 + loan % 5) };
         let terms = json!({"product_id": product.to_string(), "account_id": account(loan), "amount": (60_000 + loan * 100).to_string()});
         commands.push(event(op, loan, "2025-01-02", terms));
     }
     commands.push(json!({"op": "day_end", "through": "2025-02-10"}));
     let day = "2025-02-11";
-    for loan in 1..=LOANS {
+    for loan in 1..=LOAN_COUNT {
         let payer = |amount: &str| json!({"amount": amount, "account_id": account(loan)});
         match loan % 12 {
             1 => commands.push(event("repay", loan, day, payer("3000"))),

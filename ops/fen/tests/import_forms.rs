@@ -195,13 +195,13 @@ fn statement_imports_identically_in_every_encoding() {
 }
 
 /// Returns a mapping that explicitly specifies amounts like `-1.234,50`.
-fn decimal_comma_map() -> String {
+fn decimal_comma_mapping() -> String {
     SIGNED_AMOUNT_MAPPING.replace("decimals = 2\n", "decimals = 2\ndecimal = \",\"\nthousands = \".\"\n")
 }
 
 #[test]
 fn resaved_rows_are_recognized_as_duplicates() {
-    let map = decimal_comma_map();
+    let map = decimal_comma_mapping();
     let rows = "date;account;text;amount\n03.03.2025;7;Bäcker Groß;-1.234,50\n04.03.2025;7;Miete März;2,00\n";
     let fixture = ImportFixture::new();
     assert_eq!(fixture.import(&map, &[rows.as_bytes()]).summary["posted"], json!(2));
@@ -230,7 +230,7 @@ fn rows_imported_as_latin_1_are_found_by_their_old_key() {
     let rows = "date;account;text;amount\n03.03.2025;7;Bäcker Groß à;-1,50\n04.03.2025;7;5 €;2,00\n";
     let mojibake: String = rows.bytes().map(char::from).collect();
     let fixture = ImportFixture::new();
-    let plain = decimal_comma_map();
+    let plain = decimal_comma_mapping();
     assert_eq!(fixture.import(&plain, &[mojibake.as_bytes()]).summary["posted"], json!(2));
     let latin = format!("{plain}[file]\nencoding = \"latin-1\"\n");
     for map in [&plain, &latin] {

@@ -35,15 +35,15 @@ fn release_directories() -> Vec<PathBuf> {
     releases
 }
 
-fn unpack(release: &Path, name: &str, directory: &Path) {
+fn unpack_release_fixture(release: &Path, name: &str, directory: &Path) {
     let archive = release.join(format!("{name}.tar.xz"));
     let status = std::process::Command::new("tar").arg("-xJf").arg(archive).current_dir(directory).status();
     assert!(status.unwrap().success(), "tar and xz failed to unpack {name}");
 }
 
-fn unpacked(release: &Path, name: &str) -> TempDir {
+fn unpack_fixture_to_temp_dir(release: &Path, name: &str) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
-    unpack(release, name, directory.path());
+    unpack_release_fixture(release, name, directory.path());
     directory
 }
 
@@ -98,7 +98,7 @@ fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str
 
 #[test]
 fn no_released_command_or_flag_is_removed() {
-    let current = commands::list_all();
+    let current = commands::list_commands_and_flags();
     // `cargo xtask keep` uses this to initialise a release's directory.
     if let Some(directory) = std::env::var_os("FEN_KEEP") {
         let lines: Vec<String> = current.iter().cloned().collect();
@@ -118,7 +118,7 @@ fn no_released_command_or_flag_is_removed() {
 #[test]
 fn released_ledger_opens_and_responds_unchanged() {
     for release in release_directories() {
-        let directory = unpacked(&release, "ledger");
+        let directory = unpack_fixture_to_temp_dir(&release, "ledger");
         replay_queries(&release, "ledger", directory.path(), &["--data", "ledger"], Some("ledger/batches"));
     }
 }
@@ -156,7 +156,7 @@ fn released_cluster_starts_and_responds_unchanged() {
     // The cluster's nodes are configured with these ports.
     const PORT: &str = "21611";
     for release in release_directories() {
-        let directory = unpacked(&release, "cluster");
+        let directory = unpack_fixture_to_temp_dir(&release, "cluster");
         let _cluster = DevClusterProcess::start(directory.path(), PORT);
         let endpoint = format!("127.0.0.1:{PORT}");
         replay_queries(&release, "cluster", directory.path(), &["--endpoint", &endpoint], Some("files"));
@@ -182,7 +182,7 @@ fn latest_restore_point(nodes: &Nodes) -> Option<String> {
 fn released_backup_restores_and_responds_unchanged() {
     for release in release_directories() {
         let mut nodes = Nodes::new();
-        unpack(&release, "backup", nodes.directory());
+        unpack_release_fixture(&release, "backup", nodes.directory());
         let auth_config =
             std::fs::read_to_string(nodes.directory().join("people/node.toml")).unwrap_or_default();
         for node in 1..=3 {

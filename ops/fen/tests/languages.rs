@@ -5,11 +5,11 @@ use crate::fen::{code, stderr_text, stdout_text, text};
 use std::process::Output;
 
 /// Runs `fen` in a Chinese locale.
-struct Workstation {
+struct ChineseLocaleFixture {
     directory: tempfile::TempDir,
 }
 
-impl Workstation {
+impl ChineseLocaleFixture {
     fn run_with_env(&self, variables: &[(&str, &str)], command: &str) -> Output {
         let mut fen = crate::fen::fen(&command.split(' ').collect::<Vec<_>>());
         for name in ["FEN_LANG", "LC_ALL", "LC_MESSAGES", "LANG"] {
@@ -37,7 +37,7 @@ fn english_words(text_output: &str) -> Vec<&str> {
 
 #[test]
 fn staff_commands_are_fully_translated() {
-    let workstation = Workstation { directory: tempfile::tempdir().unwrap() };
+    let workstation = ChineseLocaleFixture { directory: tempfile::tempdir().unwrap() };
     let product = format!("{}/../examples/products/consumer-loan.toml", env!("CARGO_MANIFEST_DIR"));
     let mut all = String::new();
     for (command, prefix) in [
@@ -88,7 +88,7 @@ fn staff_commands_are_fully_translated() {
 
 #[test]
 fn columns_line_up_under_wide_characters() {
-    let workstation = Workstation { directory: tempfile::tempdir().unwrap() };
+    let workstation = ChineseLocaleFixture { directory: tempfile::tempdir().unwrap() };
     workstation.run_in_chinese("account open 1001 --currency CNY --data books");
     let text_output = workstation.run_in_chinese("account 1001 --data books");
     let width =
@@ -100,7 +100,7 @@ fn columns_line_up_under_wide_characters() {
 
 #[test]
 fn help_and_usage_errors_are_translated() {
-    let workstation = Workstation { directory: tempfile::tempdir().unwrap() };
+    let workstation = ChineseLocaleFixture { directory: tempfile::tempdir().unwrap() };
     let help = workstation.run_in_chinese("pay --help");
     for text in [
         "从一个账户付款到另一个账户\n",
@@ -137,7 +137,7 @@ fn help_and_usage_errors_are_translated() {
 
 #[test]
 fn machine_output_is_identical_in_every_language() {
-    let workstation = Workstation { directory: tempfile::tempdir().unwrap() };
+    let workstation = ChineseLocaleFixture { directory: tempfile::tempdir().unwrap() };
     workstation.run_in_chinese("account open 1001 --currency CNY --data books");
     workstation.run_in_chinese("account open 1 --currency CNY --bank --data books");
     workstation.run_in_chinese("pay 1 1001 5.00 --id 7 --data books");

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
-use crate::bank::{Bank, CNY, USD, account_of};
+use crate::bank::{Bank, CNY, USD, customer_account_id};
 
 use fen_access::Role;
 use fen_access::access::Scope;
@@ -22,7 +22,7 @@ async fn bank() -> Bank {
         bank.write(name, &text.replace("978", &CNY.to_string()));
     }
     bank.fen("root", &["deposit", "product", "current.toml", "savings.toml"]);
-    let [own, saved] = [1, 2].map(|number| account_of(1_000, number).to_string());
+    let [own, saved] = [1, 2].map(|number| customer_account_id(1_000, number).to_string());
     for (account, product) in [("1001", "204"), ("1002", "202"), (&own, "204"), (&saved, "202")] {
         let opened = bank.fen("root", &["deposit", "open", account, "--product", product]);
         assert!(opened.contains("earns interest from today"), "{opened}");
@@ -51,7 +51,7 @@ async fn bank() -> Bank {
 #[tokio::test(flavor = "multi_thread")]
 async fn sweep_to_another_customer_counts_as_unlimited_payment() {
     let bank = bank().await;
-    let [own, saved] = [1, 2].map(|number| account_of(1_000, number).to_string());
+    let [own, saved] = [1, 2].map(|number| customer_account_id(1_000, number).to_string());
     let agreed = bank.fen("anna", &["deposit", "sweep", &own, "--to", &saved, "--ceiling", "0.00"]);
     assert!(
         agreed.contains("At the end of each day"),
@@ -76,7 +76,7 @@ async fn sweep_to_another_customer_counts_as_unlimited_payment() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rule_remainder_to_another_customer_needs_approval() {
+async fn spending_rule_remainder_to_another_customer_needs_approval() {
     let bank = bank().await;
     let proposed = bank.fen("he", &["rule", "set", "1001", "--until", "2026-03-31", "--rest-to", "1002"]);
     assert!(proposed.contains("it waits as proposal 1"), "{proposed}");
@@ -117,7 +117,7 @@ async fn posting_another_users_reservation_is_subject_to_the_limit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn blocking_a_customer_applies_to_every_currency() {
     let bank = bank().await;
-    let [yuan, dollars] = [1, 9].map(|number| account_of(1_000, number).to_string());
+    let [yuan, dollars] = [1, 9].map(|number| customer_account_id(1_000, number).to_string());
     bank.fen("bo", &["account", "open", &dollars, "--currency", "USD"]);
     assert!(bank.fen("bo", &["pay", "2001", &dollars, "90.00"]).contains("Paid 90.00"));
     let blocked = bank.fen("anna", &["customer", &yuan, "--state", "blocked"]);
@@ -195,9 +195,9 @@ async fn scoped_teller_cannot_block_files_in_other_currencies() {
     let file = "id,act,debit_account,credit_account,creditor_name,amount,currency\nS-1,transfer,1001,1002,Payee,10.00,CNY\n";
     bank.write("rent.csv", file);
     let submitted = bank.fen("sub", &["batch", "submit", "rent.csv"]);
-    let (entries, _) = bank.client_of("rel").batches(0, "").await.unwrap();
+    let (entries, _) = bank.client_for_user("rel").batches(0, "").await.unwrap();
     let key = entries[0].file.key;
-    let teller = bank.client_of("eva");
+    let teller = bank.client_for_user("eva");
     let report = BatchOrder::Report { key, progress: BatchProgress::default(), next: Next::Done };
     for command in [report, BatchOrder::Begin { day: BusinessDate::new(40_000) }] {
         let reply = teller.batch(&command).await;

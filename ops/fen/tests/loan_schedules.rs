@@ -15,7 +15,7 @@ const TERM_CHOICES: &[(&str, &[&str])] = &[
 ];
 
 /// Extra terms that are added to the combinations in rotation.
-fn extras() -> [Value; 4] {
+fn extra_terms() -> [Value; 4] {
     [
         json!({}),
         json!({"grace": {"principal": 2, "interest": 1, "interest_free": 0}}),
@@ -37,7 +37,7 @@ fn combinations() -> Vec<Map<String, Value>> {
             })
             .collect();
     }
-    for (combination, extra) in combinations.iter_mut().zip(extras().iter().cycle()) {
+    for (combination, extra) in combinations.iter_mut().zip(extra_terms().iter().cycle()) {
         combination.insert("annual_rate".into(), json!("7.2"));
         combination.insert("periods".into(), json!(6));
         combination.insert("period".into(), json!({"unit": "month", "every": 1}));

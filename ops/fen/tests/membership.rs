@@ -12,15 +12,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-const BANK: AccountId = AccountId::new(1);
-const ANNA: AccountId = AccountId::new(2);
+const BANK_ACCOUNT: AccountId = AccountId::new(1);
+const ANNA_ACCOUNT: AccountId = AccountId::new(2);
 const CNY: LedgerCode = LedgerCode::new(156);
 
 fn pay(id: u64) -> Transfer {
     Transfer {
         id: TransferId::new(u128::from(id)),
-        debit_account_id: BANK,
-        credit_account_id: ANNA,
+        debit_account_id: BANK_ACCOUNT,
+        credit_account_id: ANNA_ACCOUNT,
         amount: Amount::new(1),
         ledger: CNY,
         code: Code::new(1),
@@ -89,7 +89,7 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
     assert!(other.status.code() == Some(1) && output.contains("is already bootstrapped"), "{output}");
     let first = nodes.endpoints(&[1]);
     let account = |id| Account { id, ledger: CNY, code: Code::new(1), ..Account::default() };
-    client(&first).create_accounts(&[account(BANK), account(ANNA)]).await.unwrap();
+    client(&first).create_accounts(&[account(BANK_ACCOUNT), account(ANNA_ACCOUNT)]).await.unwrap();
     for node in 2..=5 {
         nodes.add(node);
     }
@@ -173,7 +173,7 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
             "acknowledged payments must exist"
         );
     }
-    let accounts = last.lookup_accounts(&[BANK, ANNA]).await.unwrap();
+    let accounts = last.lookup_accounts(&[BANK_ACCOUNT, ANNA_ACCOUNT]).await.unwrap();
     assert_eq!(
         accounts[1].unwrap().credits_posted.get(),
         ids.len() as u128,
@@ -202,7 +202,7 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
     let endpoint_arguments = ["--endpoint", &first[0]];
     let client = client(&first);
     let account = |id| Account { id, ledger: CNY, code: Code::new(1), ..Account::default() };
-    client.create_accounts(&[account(BANK), account(ANNA)]).await.unwrap();
+    client.create_accounts(&[account(BANK_ACCOUNT), account(ANNA_ACCOUNT)]).await.unwrap();
 
     // Transferring leadership to the current leader is a no-op; otherwise a shard's only node would wait
     // forever for another.

@@ -5,7 +5,7 @@
 use crate::fen;
 
 #[test]
-fn overloaded_ledger_matches_the_responses() {
+fn overload_benchmark_passes_verification() {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let data = fen::text(directory.path());
     let output = fen::run(&["bench", "overload", "--duration", "1", "--data", data, "--json"], b"");

@@ -10,9 +10,9 @@ use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-const PRIMARY: u64 = 1;
-const STANDBY: u64 = 9;
-const CLUSTER: &str = "00000000000000000000000000c0ffee";
+const PRIMARY_NODE: u64 = 1;
+const STANDBY_NODE: u64 = 9;
+const CLUSTER_ID: &str = "00000000000000000000000000c0ffee";
 
 fn edit_config(nodes: &Nodes, node: u64, edit: impl FnOnce(String) -> String) {
     fs::write(nodes.config(node), edit(fs::read_to_string(nodes.config(node)).unwrap())).unwrap();
@@ -37,26 +37,26 @@ fn stderr(output: &Output) -> String {
 }
 
 /// A one-node primary with a log archive, two accounts and a backup.
-struct Sites {
+struct PrimaryAndStandbySites {
     nodes: Nodes,
 }
 
-impl Sites {
+impl PrimaryAndStandbySites {
     async fn new() -> Self {
         let mut nodes = Nodes::new();
         let archive = nodes.directory().join("archive");
         fs::create_dir(&archive).unwrap();
-        nodes.write_config(PRIMARY, CLUSTER);
-        edit_config(&nodes, PRIMARY, |text| {
+        nodes.write_config(PRIMARY_NODE, CLUSTER_ID);
+        edit_config(&nodes, PRIMARY_NODE, |text| {
             format!("{text}[archive]\ndirectory = \"{}\"\nevery_seconds = 1\n", archive.display())
         });
-        nodes.start(PRIMARY);
+        nodes.start(PRIMARY_NODE);
         nodes.run_ok(&["cluster", "init", "node-1.toml"]);
         let sites = Self { nodes };
         let accounts = [1, 2].map(|id| json!({"id": id, "ledger": 156, "code": 1}));
-        sites.exec(PRIMARY, &json!({"op": "create_accounts", "events": accounts}));
+        sites.exec(PRIMARY_NODE, &json!({"op": "create_accounts", "events": accounts}));
         sites.pay(1);
-        sites.succeed(PRIMARY, &["cluster", "backup", "backup"]);
+        sites.succeed(PRIMARY_NODE, &["cluster", "backup", "backup"]);
         sites.await_archived().await;
         sites
     }
@@ -94,7 +94,7 @@ impl Sites {
             "id": id, "debit_account_id": 1, "credit_account_id": 2, "amount": 1, "ledger": 156, "code": 1,
             "flags": flags, "pending_id": pending_id,
         });
-        let response = self.exec(PRIMARY, &json!({"op": "create_transfers", "events": [event]}));
+        let response = self.exec(PRIMARY_NODE, &json!({"op": "create_transfers", "events": [event]}));
         assert!(response.contains("\"created\""), "{response}");
     }
 
@@ -102,7 +102,7 @@ impl Sites {
         self.transfer(id, &[], 0);
     }
 
-    fn has_credits(&self, node: u64, amount: u64) -> bool {
+    fn has_credits_posted(&self, node: u64, amount: u64) -> bool {
         let response = self.exec(node, &json!({"op": "lookup_accounts", "ids": ["2"]}));
         response.contains(&format!("\"credits_posted\":\"{amount}\""))
     }
@@ -135,51 +135,52 @@ impl Sites {
 
     /// Starts a standby that follows the archive in this directory.
     fn follow(&mut self, archive: &str) {
-        self.nodes.write_config(STANDBY, "beef");
+        self.nodes.write_config(STANDBY_NODE, "beef");
         let site = format!(
             "site = \"north\"\nbackup = \"backup\"\narchive = \"{archive}\"\nnodes = [\"node-9.toml\"]\n"
         );
         fs::write(self.nodes.directory().join("north.toml"), site).unwrap();
         self.nodes.run_ok(&["cluster", "follow", "north.toml"]);
-        self.nodes.start(STANDBY);
+        self.nodes.start(STANDBY_NODE);
     }
 }
 
-const FENCE: [&str; 4] = ["cluster", "fence", "--confirm", CLUSTER];
-const PROMOTE: [&str; 4] = ["cluster", "promote", "--confirm", "north"];
-const PROMOTE_WITH_LOSS: [&str; 5] = ["cluster", "promote", "--confirm", "north", "--accept-data-loss"];
+const FENCE_COMMAND: [&str; 4] = ["cluster", "fence", "--confirm", CLUSTER_ID];
+const PROMOTE_COMMAND: [&str; 4] = ["cluster", "promote", "--confirm", "north"];
+const PROMOTE_WITH_LOSS_COMMAND: [&str; 5] =
+    ["cluster", "promote", "--confirm", "north", "--accept-data-loss"];
 
 #[tokio::test]
 async fn a_planned_switchover_needs_a_standby_and_loses_nothing() {
-    let mut sites = Sites::new().await;
-    assert!(sites.rejected(PRIMARY, &FENCE).contains("no standby"));
+    let mut sites = PrimaryAndStandbySites::new().await;
+    assert!(sites.rejected(PRIMARY_NODE, &FENCE_COMMAND).contains("no standby"));
     sites.follow("archive");
     // A fence waits only a few seconds for the first report of a standby.
-    let primary = Client::new(&[sites.address(PRIMARY)], ClientOptions::default()).unwrap();
+    let primary = Client::new(&[sites.address(PRIMARY_NODE)], ClientOptions::default()).unwrap();
     wait_until("the primary knows the standby", async || {
         !primary.status().await.unwrap().standbys.is_empty()
     })
     .await;
     sites.pay(2);
-    assert_eq!(sites.succeed(PRIMARY, &FENCE)["standby"], "north");
-    let takeover = sites.succeed(STANDBY, &PROMOTE);
+    assert_eq!(sites.succeed(PRIMARY_NODE, &FENCE_COMMAND)["standby"], "north");
+    let takeover = sites.succeed(STANDBY_NODE, &PROMOTE_COMMAND);
     assert_eq!((&takeover["fenced"], &takeover["lossless"]), (&json!(true), &json!(true)));
-    assert!(sites.has_credits(STANDBY, 2));
+    assert!(sites.has_credits_posted(STANDBY_NODE, 2));
 }
 
 #[tokio::test]
 async fn a_switchover_and_a_restore_after_splits_need_no_new_backup() {
-    let mut sites = Sites::new().await;
+    let mut sites = PrimaryAndStandbySites::new().await;
     sites.follow("archive");
     for id in [2, 3] {
-        sites.succeed(PRIMARY, &["cluster", "add-shard", "--nodes", "1"]);
+        sites.succeed(PRIMARY_NODE, &["cluster", "add-shard", "--nodes", "1"]);
         sites.pay(id);
     }
     let end = sites.await_archived().await;
     sites.pay(4);
-    let switchover = ["cluster", "switchover", "--confirm", "north", "--to", &sites.address(STANDBY)];
+    let switchover = ["cluster", "switchover", "--confirm", "north", "--to", &sites.address(STANDBY_NODE)];
     for _repeated in 0..2 {
-        assert_eq!(sites.succeed(PRIMARY, &switchover)["lossless"], true);
+        assert_eq!(sites.succeed(PRIMARY_NODE, &switchover)["lossless"], true);
     }
     sites.nodes.write_config(8, "feed");
     sites.nodes.run_ok(&[
@@ -193,45 +194,49 @@ async fn a_switchover_and_a_restore_after_splits_need_no_new_backup() {
         "node-8.toml",
     ]);
     sites.nodes.start(8);
-    for (node, credits) in [(STANDBY, 4), (8, 3)] {
-        assert!(sites.has_credits(node, credits));
+    for (node, credits) in [(STANDBY_NODE, 4), (8, 3)] {
+        assert!(sites.has_credits_posted(node, credits));
         assert_eq!(sites.status(node)["groups"].as_array().unwrap().len(), 4);
         sites.succeed(node, &["verify"]);
     }
 }
 
 #[tokio::test]
-async fn without_its_archive_neither_fence_nor_promote_proceeds_without_accepting_the_loss() {
-    let mut sites = Sites::new().await;
+async fn fence_and_promote_without_log_archive_require_accepting_data_loss() {
+    let mut sites = PrimaryAndStandbySites::new().await;
     fs::create_dir(sites.nodes.directory().join("unmounted")).unwrap();
     sites.follow("unmounted");
-    let switchover = ["cluster", "switchover", "--confirm", "north", "--to", &sites.address(STANDBY)];
-    assert!(sites.rejected(PRIMARY, &switchover).contains("contains no logs"));
-    assert!(sites.rejected(STANDBY, &PROMOTE).contains("contains no logs"));
+    let switchover = ["cluster", "switchover", "--confirm", "north", "--to", &sites.address(STANDBY_NODE)];
+    assert!(sites.rejected(PRIMARY_NODE, &switchover).contains("contains no logs"));
+    assert!(sites.rejected(STANDBY_NODE, &PROMOTE_COMMAND).contains("contains no logs"));
     sites.pay(2);
-    assert_eq!(sites.status(STANDBY)["standby"]["taking_over"], false);
+    assert_eq!(sites.status(STANDBY_NODE)["standby"]["taking_over"], false);
 
-    assert_eq!(sites.succeed(STANDBY, &PROMOTE_WITH_LOSS)["lossless"], false);
-    let lost =
-        sites.run(PRIMARY, &[&FENCE[..], &["--lost", "--successor", &sites.address(STANDBY)]].concat());
+    assert_eq!(sites.succeed(STANDBY_NODE, &PROMOTE_WITH_LOSS_COMMAND)["lossless"], false);
+    let lost = sites.run(
+        PRIMARY_NODE,
+        &[&FENCE_COMMAND[..], &["--lost", "--successor", &sites.address(STANDBY_NODE)]].concat(),
+    );
     let lost: Value = serde_json::from_slice(&lost.stdout).unwrap_or_else(|_| panic!("{}", stderr(&lost)));
     assert_eq!(lost["payments"][0]["id"], "2", "{lost}");
 }
 
 #[tokio::test]
-async fn a_fence_that_the_primary_cannot_see_is_not_reported_and_the_loss_is_classified() {
-    let mut sites = Sites::new().await;
+async fn fence_unseen_by_primary_is_unconfirmed_and_lost_records_are_classified() {
+    let mut sites = PrimaryAndStandbySites::new().await;
     // From here on neither directory sees the other's writes.
     sites.copy("archive", "copy");
     sites.follow("copy");
-    assert_eq!(sites.succeed(STANDBY, &PROMOTE)["fenced"], false);
+    assert_eq!(sites.succeed(STANDBY_NODE, &PROMOTE_COMMAND)["fenced"], false);
     sites.pay(2);
     sites.transfer(3, &["pending"], 0);
     sites.transfer(4, &["void_pending_transfer"], 3);
     sites.transfer(5, &["pending"], 0);
 
-    let lost =
-        sites.run(PRIMARY, &[&FENCE[..], &["--lost", "--successor", &sites.address(STANDBY)]].concat());
+    let lost = sites.run(
+        PRIMARY_NODE,
+        &[&FENCE_COMMAND[..], &["--lost", "--successor", &sites.address(STANDBY_NODE)]].concat(),
+    );
     let lost: Value = serde_json::from_slice(&lost.stdout).unwrap_or_else(|_| panic!("{}", stderr(&lost)));
     let ids = |list: &str| {
         lost[list].as_array().unwrap().iter().map(|record| record["id"].clone()).collect::<Vec<_>>()
@@ -245,15 +250,18 @@ async fn a_fence_that_the_primary_cannot_see_is_not_reported_and_the_loss_is_cla
 
 #[tokio::test]
 async fn a_standby_does_not_take_over_from_a_primary_that_keeps_writing() {
-    let mut sites = Sites::new().await;
+    let mut sites = PrimaryAndStandbySites::new().await;
     sites.copy("archive", "copy");
     sites.follow("copy");
     std::thread::scope(|scope| {
         let operator = scope.spawn(|| {
-            assert!(sites.rejected(STANDBY, &PROMOTE).contains("still running"));
+            assert!(sites.rejected(STANDBY_NODE, &PROMOTE_COMMAND).contains("still running"));
             sites.pay(2);
-            sites.succeed(PRIMARY, &[&FENCE[..], &["--successor", &sites.address(STANDBY)]].concat());
-            sites.succeed(STANDBY, &PROMOTE)
+            sites.succeed(
+                PRIMARY_NODE,
+                &[&FENCE_COMMAND[..], &["--successor", &sites.address(STANDBY_NODE)]].concat(),
+            );
+            sites.succeed(STANDBY_NODE, &PROMOTE_COMMAND)
         });
         while !operator.is_finished() {
             sites.copy("archive", "copy");
@@ -261,26 +269,26 @@ async fn a_standby_does_not_take_over_from_a_primary_that_keeps_writing() {
         }
         assert_eq!(operator.join().unwrap()["lossless"], true);
     });
-    assert!(sites.has_credits(STANDBY, 2));
+    assert!(sites.has_credits_posted(STANDBY_NODE, 2));
 }
 
 #[tokio::test]
 async fn a_node_on_an_older_disk_does_not_append_to_the_archive() {
-    let mut sites = Sites::new().await;
-    sites.nodes.kill(PRIMARY);
+    let mut sites = PrimaryAndStandbySites::new().await;
+    sites.nodes.kill(PRIMARY_NODE);
     sites.copy("node-1", "image");
-    sites.nodes.start(PRIMARY);
+    sites.nodes.start(PRIMARY_NODE);
     (2..=4).for_each(|id| sites.pay(id));
-    sites.succeed(PRIMARY, &["cluster", "backup", "abandoned"]);
+    sites.succeed(PRIMARY_NODE, &["cluster", "backup", "abandoned"]);
     let end = sites.await_archived().await;
-    sites.nodes.kill(PRIMARY);
+    sites.nodes.kill(PRIMARY_NODE);
     let folder = sites.nodes.directory().to_owned();
     fs::remove_dir_all(folder.join("node-1")).unwrap();
     fs::rename(folder.join("image"), folder.join("node-1")).unwrap();
-    sites.nodes.start(PRIMARY);
+    sites.nodes.start(PRIMARY_NODE);
     (11..=50).for_each(|id| sites.pay(id));
     wait_until("status reports the fork", async || {
-        sites.status(PRIMARY)["troubles"].to_string().contains("different history")
+        sites.status(PRIMARY_NODE)["troubles"].to_string().contains("different history")
     })
     .await;
     wait_until("the archive is marked", async || {
@@ -294,7 +302,7 @@ async fn a_node_on_an_older_disk_does_not_append_to_the_archive() {
     assert_eq!(serde_json::from_slice::<Value>(&cleanup.stdout).unwrap()["removed"], false);
 
     // The archive still restores the abandoned history.
-    sites.nodes.write_config(STANDBY, "beef");
+    sites.nodes.write_config(STANDBY_NODE, "beef");
     sites.nodes.run_ok(&[
         "cluster",
         "restore",
@@ -305,13 +313,13 @@ async fn a_node_on_an_older_disk_does_not_append_to_the_archive() {
         "archive",
         "node-9.toml",
     ]);
-    sites.nodes.start(STANDBY);
-    assert!(sites.has_credits(STANDBY, 4));
+    sites.nodes.start(STANDBY_NODE);
+    assert!(sites.has_credits_posted(STANDBY_NODE, 4));
 
     // An empty archive takes the new history, and a backup of the abandoned one is not combined with it.
-    fs::rename(folder.join("archive").join(CLUSTER), folder.join("old-archive")).unwrap();
-    sites.nodes.kill(PRIMARY);
-    sites.nodes.start(PRIMARY);
+    fs::rename(folder.join("archive").join(CLUSTER_ID), folder.join("old-archive")).unwrap();
+    sites.nodes.kill(PRIMARY_NODE);
+    sites.nodes.start(PRIMARY_NODE);
     let end = sites.await_archived().await;
     sites.nodes.write_config(8, "feed");
     let mixed = sites.nodes.run(&[
@@ -336,11 +344,11 @@ async fn a_node_on_an_older_disk_does_not_append_to_the_archive() {
         "node-8.toml",
     ]);
     sites.nodes.start(8);
-    assert!(sites.has_credits(8, 41));
+    assert!(sites.has_credits_posted(8, 41));
 }
 
 /// A cluster whose nodes answer readiness probes.
-async fn probed_cluster(size: u64) -> Nodes {
+async fn cluster_with_readiness_probes(size: u64) -> Nodes {
     let mut nodes = Nodes::new();
     for node in 1..=size {
         nodes.write_config(node, "c0ffee");
@@ -361,7 +369,7 @@ fn is_ready(nodes: &Nodes, node: u64) -> bool {
 
 #[tokio::test]
 async fn a_shard_without_a_quorum_leaves_the_remaining_nodes_ready() {
-    let mut nodes = probed_cluster(5).await;
+    let mut nodes = cluster_with_readiness_probes(5).await;
     let status = nodes.run(&["cluster", "status", "--json", "--endpoint", &nodes.endpoints(&[1])[0]]);
     let status: Value = serde_json::from_slice(&status.stdout).unwrap();
     let shards = &status["groups"].as_array().unwrap()[1..];
@@ -389,7 +397,7 @@ async fn a_shard_without_a_quorum_leaves_the_remaining_nodes_ready() {
 
 #[tokio::test]
 async fn a_removed_node_and_a_node_that_receives_no_entries_are_not_ready() {
-    let mut nodes = probed_cluster(4).await;
+    let mut nodes = cluster_with_readiness_probes(4).await;
     nodes.run_ok(&["cluster", "remove-node", "--node", "4", "--endpoint", &nodes.endpoints(&[1])[0]]);
     wait_until("the removed node is not ready", async || !is_ready(&nodes, 4)).await;
 

@@ -26,14 +26,14 @@ fn sample(name: &str) -> Vec<u8> {
 
 /// A re-saved variant: its name, its bytes, and the text that a rejection must contain. If that text is
 /// empty, the variant must be accepted.
-type Variant<'w> = (&'w str, Vec<u8>, &'w str);
+type ResavedVariant<'w> = (&'w str, Vec<u8>, &'w str);
 
 fn utf16(text: &str, to_bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
     text.encode_utf16().flat_map(to_bytes).collect()
 }
 
 /// Returns the variants that editors and other programs produce from any text.
-fn text_variants(text: &str) -> Vec<Variant<'static>> {
+fn text_variants(text: &str) -> Vec<ResavedVariant<'static>> {
     let marked = format!("\u{feff}{text}");
     vec![
         ("a UTF-8 byte order mark", marked.clone().into_bytes(), ""),
@@ -47,14 +47,14 @@ fn text_variants(text: &str) -> Vec<Variant<'static>> {
 }
 
 /// The cells of a CSV.
-struct Sheet {
+struct CsvSheet {
     /// The rows including the header, without titles and empty rows.
     rows: Vec<Vec<String>>,
     delimiter: char,
     decimal: char,
 }
 
-impl Sheet {
+impl CsvSheet {
     fn read(bytes: &[u8]) -> Self {
         let mut text = String::new();
         TextReader::new(bytes, Some(TextEncoding::WINDOWS_1252)).read_to_string(&mut text).unwrap();
@@ -98,7 +98,7 @@ impl Sheet {
     }
 
     /// Returns the variants that spreadsheets produce from a table.
-    fn variants(&self) -> Vec<Variant<'static>> {
+    fn variants(&self) -> Vec<ResavedVariant<'static>> {
         let (rows, delimiter) = (&self.rows, self.delimiter);
         let plain = Self::write(rows, delimiter);
         let (header, below) = plain.split_once('\n').unwrap();
@@ -149,7 +149,7 @@ impl Sheet {
 fn compare<T: PartialEq + Debug>(
     name: &str,
     clean: &[u8],
-    variants: Vec<Variant<'_>>,
+    variants: Vec<ResavedVariant<'_>>,
     mut read: impl FnMut(&[u8]) -> Result<T, String>,
 ) {
     let expected = read(clean).unwrap_or_else(|reason| panic!("the original {name} is rejected: {reason}"));
@@ -212,7 +212,7 @@ fn resaved_payment_files_pay_the_same() {
         ("payments/spreadsheet.csv", "payments/spreadsheet.toml"),
     ] {
         let (clean, rules) = (sample(name), rules(with));
-        compare(name, &clean, Sheet::read(&clean).variants(), |bytes| {
+        compare(name, &clean, CsvSheet::read(&clean).variants(), |bytes| {
             execute_file(&sample_ledger(), bytes, &rules)
         });
     }
@@ -248,7 +248,7 @@ fn resaved_payment_files_pay_the_same() {
 #[test]
 fn resaved_rates_and_features_parse_identically() {
     let (clean, yuan) = (sample("gl/rates.csv"), Currency::from_code("CNY").unwrap());
-    compare("rates.csv", &clean, Sheet::read(&clean).variants(), |bytes| {
+    compare("rates.csv", &clean, CsvSheet::read(&clean).variants(), |bytes| {
         ExchangeRates::parse(yuan, bytes)
             .map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
     });
@@ -256,7 +256,7 @@ fn resaved_rates_and_features_parse_identically() {
     let (file, model) = (directory.path().join("features.csv"), examples().join("decisions/berka/risk.txt"));
     let rows = String::from_utf8(sample("decisions/berka/features.csv")).unwrap();
     let clean: String = rows.split_inclusive('\n').take(4).collect();
-    compare("features.csv", clean.as_bytes(), Sheet::read(clean.as_bytes()).variants(), |bytes| {
+    compare("features.csv", clean.as_bytes(), CsvSheet::read(clean.as_bytes()).variants(), |bytes| {
         fs::write(&file, bytes).unwrap();
         let scored = run(
             &["model", "score", text(&model), "--features", text(&file), "--expected", "score", "--json"],
@@ -285,7 +285,7 @@ fn resaved_imports_give_the_same_ledger() {
     let directory = tempfile::tempdir().unwrap();
     let (file, map) = (directory.path().join("account.csv"), directory.path().join("map.toml"));
     fs::write(&map, MAPPING).unwrap();
-    compare("account.csv", ACCOUNT.as_bytes(), Sheet::read(ACCOUNT.as_bytes()).variants(), |bytes| {
+    compare("account.csv", ACCOUNT.as_bytes(), CsvSheet::read(ACCOUNT.as_bytes()).variants(), |bytes| {
         fs::write(&file, bytes).unwrap();
         let imported = run(&["import", text(&file), "--map", text(&map), "--json"], b"");
         if code(&imported) != 0 {

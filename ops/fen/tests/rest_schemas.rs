@@ -87,7 +87,7 @@ impl Api<'_> {
     }
 }
 
-fn assert_readers_match(api: &Api<'_>) {
+fn assert_parsers_match_openapi(api: &Api<'_>) {
     for (path, _, operation) in api.description.operations() {
         let has_json_body = operation.pointer("/requestBody/content/application~1json").is_some();
         if has_json_body && operation.get("x-fen-kind").is_some() {
@@ -287,7 +287,7 @@ fn run_approvals(api: &Api<'_>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn description_matches_what_the_node_accepts_and_returns() {
+async fn openapi_spec_matches_what_the_node_accepts_and_returns() {
     let mut bank = Bank::open();
     for (name, role, up_to) in [
         ("teller", Role::Teller, None),
@@ -305,7 +305,7 @@ async fn description_matches_what_the_node_accepts_and_returns() {
     let api = Api { bank: &bank, description: ApiDescription(description), succeeded: RefCell::default() };
 
     // Until grants are enforced, any user may call anything.
-    assert_readers_match(&api);
+    assert_parsers_match_openapi(&api);
     run_write_examples(&api);
     run_reads(&api);
     run_financial_statements(&api);

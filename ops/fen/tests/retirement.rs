@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 /// Enough to fill a page of loans and one of events.
-const LOANS: u128 = 700;
+const LOAN_COUNT: u128 = 700;
 const CUSTOMERS: u128 = 20;
 
 fn id(number: u128, suffix: u128) -> String {
@@ -34,7 +34,7 @@ fn execute(endpoint: &str, request: &Value) -> String {
 fn look_up_sample_loans(endpoint: &str) -> String {
     execute(
         endpoint,
-        &json!({"op": "lookup_loans", "ids": (0..LOANS).step_by(33).map(loan_id).collect::<Vec<_>>()}),
+        &json!({"op": "lookup_loans", "ids": (0..LOAN_COUNT).step_by(33).map(loan_id).collect::<Vec<_>>()}),
     )
 }
 
@@ -47,10 +47,10 @@ async fn assert_intact(nodes: &Nodes, endpoint: &str, expected: &str) {
 }
 
 /// Returns whether the checkpoint of a stopped node's first shard lists retired records.
-fn has_retired(nodes: &Nodes, node: u64) -> bool {
+fn checkpoint_has_retired_records(nodes: &Nodes, node: u64) -> bool {
     let disk = Arc::new(RealDisk::for_shared_directory(&nodes.directory().join(format!("node-{node}"))));
     let store = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap().open_checkpoint_store().unwrap();
-    store.hold_current().pages().any(|(page, _)| page.table == Table::Retirement.number())
+    store.pin_current_generation().pages().any(|(page, _)| page.table == Table::Retirement.number())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -77,7 +77,7 @@ async fn retired_loans_survive_every_copy_of_a_shard() {
         json!({"op": "create_accounts", "events": (0..CUSTOMERS).map(account).collect::<Vec<_>>()}),
         json!({"op": "put_product", "id": "7", "ledger": 156, "daily_rate": "0", "periods": 1,
             "period": {"unit": "month", "every": 1}, "amortisation": "equal_principal", "auto_debit": true}),
-        json!({"op": "disburse", "events": (0..LOANS).map(disbursement).collect::<Vec<_>>()}),
+        json!({"op": "disburse", "events": (0..LOAN_COUNT).map(disbursement).collect::<Vec<_>>()}),
         json!({"op": "day_end", "through": "2026-06-01"}),
     ];
     for request in &requests {
@@ -95,12 +95,12 @@ async fn retired_loans_survive_every_copy_of_a_shard() {
     );
     nodes.run_ok(&["cluster", "backup", "backups", "--endpoint", &primary]);
     nodes.kill(1);
-    assert!(has_retired(&nodes, 1));
+    assert!(checkpoint_has_retired_records(&nodes, 1));
     nodes.start(1);
     assert_intact(&nodes, &primary, &expected).await;
 
     nodes.run_ok(&["cluster", "restore", "backups", "node-3.toml"]);
-    assert!(has_retired(&nodes, 3));
+    assert!(checkpoint_has_retired_records(&nodes, 3));
     nodes.start(3);
     assert_intact(&nodes, &restored, &expected).await;
     nodes.kill(3);

@@ -16,12 +16,12 @@ mod wording;
 
 use crate::bank::{Bank, CNY, USD};
 
-use calls::{dedicated_call, pending_file};
+use calls::{pending_file, send_dedicated_rpc};
 use fen_access::access::Scope;
 use fen_access::{Operation, Role};
 use fen_api::ClientError;
 use fen_book::payment_files::{BatchOrder, BatchStatus};
-use requests::{OperationRequest, Subject, request_for};
+use requests::{OperationRequest, RequestTargets, request_for};
 
 const PERMISSIONS_TABLE: &str = include_str!("../../../cluster/access/tests/rights.txt");
 
@@ -66,7 +66,7 @@ impl ExpectedOutcome {
 const OBJECT_KINDS: [&str; 5] = ["account", "loan", "payment", "customer", "reservation"];
 
 /// Returns whether the response says "there is no KIND" or "KIND ID does not exist".
-fn reports_missing(response: &str, kind: &str) -> bool {
+fn reports_object_not_found(response: &str, kind: &str) -> bool {
     let ends_with_object =
         |end: usize| response[..end].rsplit_once(' ').is_some_and(|(text, _id)| text.ends_with(kind));
     response.contains(&format!("here is no {kind}"))
@@ -79,7 +79,7 @@ fn classify(is_error: bool, response: &str) -> ObservedOutcome {
         ObservedOutcome::AwaitsApproval
     } else if has(&["lacks the role", "does not reach", "not authenticated"]) {
         ObservedOutcome::Rejected
-    } else if OBJECT_KINDS.iter().any(|kind| reports_missing(response, kind)) {
+    } else if OBJECT_KINDS.iter().any(|kind| reports_object_not_found(response, kind)) {
         ObservedOutcome::NotFound
     } else {
         let is_malformed = is_error && has(&["must be", "is missing", "unknown field", "an unknown op"]);
@@ -132,7 +132,7 @@ impl OperationRequest {
 /// An observed outcome and the response text.
 type Reply = (ObservedOutcome, String);
 
-fn reply_of(result: Result<String, ClientError>) -> Reply {
+fn to_classified_reply(result: Result<String, ClientError>) -> Reply {
     match result {
         Ok(text) => (classify(false, &text), text),
         Err(ClientError::Refused(reason)) => (classify(true, &reason), reason),
@@ -144,17 +144,17 @@ impl Bank {
     /// Registers one file awaiting approval in each currency.
     async fn register_files(&self) {
         for ledger in [CNY, USD] {
-            let subject = Subject { ledger, id: 0, amount: 0 };
+            let subject = RequestTargets { ledger, id: 0, amount: 0 };
             let BatchOrder::Enter(mut file) = pending_file(subject) else { panic!("a file") };
             // Until grants are enforced, the caller's name is not filled in automatically.
             "payroll".clone_into(&mut file.submitted_by);
-            let reply = self.client_of("root").batch(&BatchOrder::Enter(file)).await.unwrap();
+            let reply = self.client_for_user("root").batch(&BatchOrder::Enter(file)).await.unwrap();
             assert_eq!(reply.outcome.status, BatchStatus::Created);
         }
     }
 
     /// Adds the pending files, and two helper users whose roles are unrestricted in every currency.
-    async fn with_helpers(&mut self) {
+    async fn add_pending_files_and_helpers(&mut self) {
         self.register_files().await;
         self.add_user("any-teller", &[(Role::Teller, Scope::default())]).await;
         self.add_user("any-lender", &[(Role::LoanOfficer, Scope::default())]).await;
@@ -165,7 +165,7 @@ impl Bank {
     async fn send_as(
         &self,
         name: &str,
-        (operation, subject): (Operation, Subject),
+        (operation, subject): (Operation, RequestTargets),
         interface: Interface,
     ) -> Option<Reply> {
         let request = request_for(operation, subject);
@@ -185,8 +185,8 @@ impl Bank {
             assert!(setup_reply.contains("created") || setup_reply.contains("exists"), "{setup_reply}");
         }
         Some(match interface {
-            Interface::Grpc => reply_of(client.execute(&request.line).await),
-            Interface::GrpcCall => reply_of(dedicated_call(client, operation, subject).await?),
+            Interface::Grpc => to_classified_reply(client.execute(&request.line).await),
+            Interface::GrpcCall => to_classified_reply(send_dedicated_rpc(client, operation, subject).await?),
             Interface::Rest => rest("POST", "/v1/commands", &request.line),
             Interface::RestPage => rest("GET", &request.page, ""),
             Interface::FenExec => {
@@ -227,14 +227,14 @@ fn cells(operation: Operation) -> (Vec<&'static str>, &'static str) {
 
 /// A granted role with its scope: currency, product and amount limit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct HeldRole {
+struct ScopedRoleGrant {
     role: Role,
     ledger: Option<u32>,
     product: Option<u128>,
     up_to: Option<u128>,
 }
 
-impl HeldRole {
+impl ScopedRoleGrant {
     fn scope(self) -> Scope {
         Scope {
             ledgers: self.ledger.into_iter().collect(),
@@ -244,27 +244,27 @@ impl HeldRole {
         }
     }
 
-    fn may(self, operation: Operation) -> bool {
+    fn is_permitted_to(self, operation: Operation) -> bool {
         let column = Role::ALL.iter().position(|known| *known == self.role).unwrap();
         cells(operation).0[column] != "."
     }
 
     /// Returns whether the role's scope covers the request.
-    fn covers(self, operation: Operation, subject: Subject) -> bool {
+    fn covers(self, operation: Operation, subject: RequestTargets) -> bool {
         if operation == Operation::BackUp {
             // A backup copies the entire ledger.
             return self.scope() == Scope::default();
         }
         // A product that is being registered is in no role's scope yet.
         let product = if operation == Operation::PutProduct { 0 } else { subject.product() };
-        let has_product = PRODUCT_SCOPED.contains(&operation);
+        let has_product = PRODUCT_SCOPED_OPERATIONS.contains(&operation);
         self.ledger.is_none_or(|ledger| ledger == subject.ledger)
             && (!has_product || self.product.is_none_or(|own| own == product))
     }
 }
 
 /// Operations scoped by product: loan operations, and those that reveal all activity in a currency.
-const PRODUCT_SCOPED: [Operation; 20] = [
+const PRODUCT_SCOPED_OPERATIONS: [Operation; 20] = [
     Operation::PutProduct,
     Operation::ReadLoans,
     Operation::Export,
@@ -288,7 +288,7 @@ const PRODUCT_SCOPED: [Operation; 20] = [
 ];
 
 /// Operations that move an amount or approve one.
-const AMOUNT_LIMITED: [Operation; 16] = [
+const AMOUNT_LIMITED_OPERATIONS: [Operation; 16] = [
     Operation::CreateTransfers,
     Operation::OpenLine,
     Operation::Disburse,
@@ -309,16 +309,21 @@ const AMOUNT_LIMITED: [Operation; 16] = [
 
 /// Returns the documented outcome of a request: some role must grant the operation, cover its scope and allow
 /// its amount.
-fn documented_outcome(roles: &[HeldRole], operation: Operation, subject: Subject) -> ExpectedOutcome {
+fn documented_outcome(
+    roles: &[ScopedRoleGrant],
+    operation: Operation,
+    subject: RequestTargets,
+) -> ExpectedOutcome {
     let (cells, scope) = cells(operation);
-    let granting: Vec<HeldRole> = roles.iter().copied().filter(|held| held.may(operation)).collect();
+    let granting: Vec<ScopedRoleGrant> =
+        roles.iter().copied().filter(|held| held.is_permitted_to(operation)).collect();
     if granting.is_empty() {
         // An operator who runs day-end may see which files remain, but not their contents.
         let runs_day_end =
             operation == Operation::ReadFiles && roles.iter().any(|held| held.role == Role::Operator);
         return if runs_day_end { ExpectedOutcome::Allowed } else { ExpectedOutcome::Rejected };
     }
-    let covering: Vec<HeldRole> =
+    let covering: Vec<ScopedRoleGrant> =
         granting.into_iter().filter(|held| scope == "-" || held.covers(operation, subject)).collect();
     if covering.is_empty() {
         return if scope == "h" { ExpectedOutcome::Hidden } else { ExpectedOutcome::OutOfScope };
@@ -326,8 +331,9 @@ fn documented_outcome(roles: &[HeldRole], operation: Operation, subject: Subject
     if cells.contains(&"2") {
         return ExpectedOutcome::AwaitsApproval;
     }
-    let amount = if operation == Operation::ReleaseFile { calls::FILE_SUM } else { subject.amount.into() };
-    let amount = if AMOUNT_LIMITED.contains(&operation) { amount } else { 0 };
+    let amount =
+        if operation == Operation::ReleaseFile { calls::PENDING_FILE_TOTAL } else { subject.amount.into() };
+    let amount = if AMOUNT_LIMITED_OPERATIONS.contains(&operation) { amount } else { 0 };
     // A reschedule counts with the amount owed, and the test loans owe more than any limit.
     let amount = if operation == Operation::Reschedule { u128::MAX } else { amount };
     if covering.iter().any(|held| held.up_to.is_none_or(|up_to| amount <= up_to)) {
@@ -345,7 +351,7 @@ fn documented_outcome(roles: &[HeldRole], operation: Operation, subject: Subject
 fn adjust_for_interface(
     expected: ExpectedOutcome,
     operation: Operation,
-    subject: Subject,
+    subject: RequestTargets,
     interface: Interface,
 ) -> ExpectedOutcome {
     let is_search_page = || request_for(operation, subject).console.is_some_and(|page| page.is_search_page);
@@ -363,11 +369,11 @@ fn adjust_for_interface(
 #[tokio::test(flavor = "multi_thread")]
 async fn every_interface_enforces_the_same_permissions() {
     let mut bank = Bank::open();
-    bank.with_helpers().await;
+    bank.add_pending_files_and_helpers().await;
     let mut users = Vec::new();
     for role in Role::ALL {
         for ledger in [None, Some(USD)] {
-            let held = HeldRole { role, ledger, product: None, up_to: None };
+            let held = ScopedRoleGrant { role, ledger, product: None, up_to: None };
             let name = format!("{}{}", role.name(), if ledger.is_some() { "-usd" } else { "" });
             bank.add_user(&name, &[(role, held.scope())]).await;
             users.push((name, held));
@@ -381,7 +387,7 @@ async fn every_interface_enforces_the_same_permissions() {
             let mut interfaces_tried = 0;
             for interface in Interface::ALL {
                 bank.last_id += 10;
-                let subject = Subject { ledger: CNY, id: bank.last_id, amount: 1 };
+                let subject = RequestTargets { ledger: CNY, id: bank.last_id, amount: 1 };
                 // Starting a process is slow, so only one user tries all operations this way. The random test
                 // covers the others.
                 let is_slow = matches!(interface, Interface::FenExec | Interface::CommandLine);

@@ -7,14 +7,14 @@ use crate::fen;
 use fen::{code, run, stderr_text, stdout_text};
 use serde_json::{Value, json};
 
-const TERMS: &str = r#"{"principal": "1200.00", "currency": "CNY", "annual_rate": "12", "periods": 3,
+const LOAN_TERMS_JSON: &str = r#"{"principal": "1200.00", "currency": "CNY", "annual_rate": "12", "periods": 3,
     "period": {"unit": "month", "every": 1}, "amortisation": "equal_principal", "interest": "declining",
     "interest_accrual": "per_period", "day_count": "30/360", "disbursed_on": "2026-01-31",
     "rounding": {"mode": "half_even", "to": "0.01"}}"#;
 
 #[test]
 fn schedule_is_one_json_object_with_string_amounts() {
-    let output = run(&["schedule"], TERMS.as_bytes());
+    let output = run(&["schedule"], LOAN_TERMS_JSON.as_bytes());
     assert_eq!(code(&output), 0, "{}", stderr_text(&output));
     let schedule: Value = serde_json::from_str(&stdout_text(&output)).unwrap();
     assert_eq!(
@@ -37,12 +37,12 @@ fn schedule_is_one_json_object_with_string_amounts() {
 
 #[test]
 fn schedule_can_be_printed_as_a_table() {
-    let output = run(&["schedule", "--table"], TERMS.as_bytes());
+    let output = run(&["schedule", "--table"], LOAN_TERMS_JSON.as_bytes());
     assert_eq!(
         stdout_text(&output).lines().nth(1),
         Some("  1  2026-02-28     400.00     12.00  0.00  412.00       800.00")
     );
-    assert_eq!(code(&run(&["schedule", "--table", "--json"], TERMS.as_bytes())), 2);
+    assert_eq!(code(&run(&["schedule", "--table", "--json"], LOAN_TERMS_JSON.as_bytes())), 2);
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn invalid_terms_report_the_field_and_a_hint() {
         ("2026-01-31", "31.01.2026", "disbursed_on"),
         ("\"principal\": \"1200.00\",", "", "principal"),
     ] {
-        let output = run(&["schedule"], TERMS.replace(from, to).as_bytes());
+        let output = run(&["schedule"], LOAN_TERMS_JSON.replace(from, to).as_bytes());
         assert_eq!(code(&output), 1, "{to}");
         assert_eq!(stdout_text(&output), "", "{to}");
         assert!(stderr_text(&output).starts_with(&format!("fen: {field}: ")), "{}", stderr_text(&output));

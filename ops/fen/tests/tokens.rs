@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
-use crate::bank::{exchange, over_tls};
+use crate::bank::{connect_over_tls, exchange};
 use crate::nodes::Nodes;
 
 use data_encoding::BASE64URL_NOPAD;
@@ -49,7 +49,8 @@ fn start_node(nodes: &mut Nodes) -> (String, ClientSecurity) {
     nodes.start(1);
     nodes.run_ok(&["cluster", "init", "node-1.toml"]);
     let authority = std::fs::read_to_string(nodes.directory().join("root/authority.pem")).unwrap();
-    let (certificate, key, server_name) = (String::new(), String::new(), fen_net::NODES_NAME.to_owned());
+    let (certificate, key, server_name) =
+        (String::new(), String::new(), fen_net::SHARED_NODE_DNS_NAME.to_owned());
     (nodes.endpoints(&[1]).remove(0), ClientSecurity { authority, certificate, key, server_name })
 }
 
@@ -64,7 +65,7 @@ fn rotated_key_is_accepted_immediately_and_missing_token_gets_a_challenge() {
     publish(nodes.directory(), &[&one]);
     let (endpoint, anonymous) = start_node(&mut nodes);
     let get = |headers: &str| {
-        exchange(over_tls(&endpoint, &anonymous), &endpoint, ("GET", "/v1/day-ends"), headers, "")
+        exchange(connect_over_tls(&endpoint, &anonymous), &endpoint, ("GET", "/v1/day-ends"), headers, "")
     };
     let get_with_token = |token: &str| get(&format!("Authorization: bearer {token}\r\n"));
     for (status, head, _) in [get(""), get_with_token("a.b.c"), get_with_token(&two.token("li"))] {
@@ -77,7 +78,7 @@ fn rotated_key_is_accepted_immediately_and_missing_token_gets_a_challenge() {
     assert_eq!(get_with_token(&two.token("li")).0, 200);
 
     let (_, head, page) =
-        exchange(over_tls(&endpoint, &anonymous), &endpoint, ("GET", "/console/login"), "", "");
+        exchange(connect_over_tls(&endpoint, &anonymous), &endpoint, ("GET", "/console/login"), "", "");
     let cookie = head.lines().find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next()).unwrap();
     let form = page.split("name=\"form\" value=\"").nth(1).unwrap().split('"').next().unwrap();
     let log_in = |token: &str| {
@@ -85,7 +86,13 @@ fn rotated_key_is_accepted_immediately_and_missing_token_gets_a_challenge() {
             "Origin: https://{endpoint}\r\nCookie: {cookie}\r\nContent-Type: application/x-www-form-urlencoded\r\n"
         );
         let body = format!("form={form}&token={token}");
-        exchange(over_tls(&endpoint, &anonymous), &endpoint, ("POST", "/console/login"), &headers, &body)
+        exchange(
+            connect_over_tls(&endpoint, &anonymous),
+            &endpoint,
+            ("POST", "/console/login"),
+            &headers,
+            &body,
+        )
     };
     let (status, _, page) = log_in(&"a".repeat(5_000));
     assert!(

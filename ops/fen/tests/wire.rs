@@ -161,7 +161,7 @@ const QUERIES: [&str; 34] = [
 
 /// Removes the lines affected by rounding. Each shard rounds its unbilled accrued interest separately, so
 /// with several shards the totals may differ by one fen.
-fn without_roundings(mut json: serde_json::Value) -> serde_json::Value {
+fn without_rounding_dependent_lines(mut json: serde_json::Value) -> serde_json::Value {
     if let Some(lines) = json.get_mut("lines").and_then(|lines| lines.as_array_mut()) {
         lines.retain(|line| !matches!(line["role"].as_str(), Some("interest_accrued" | "interest_income")));
     }
@@ -177,7 +177,11 @@ fn assert_queries_match(nodes: &Nodes, data: &str, endpoints: &str, is_sharded: 
         };
         let (embedded, clustered) = (run_json(["--data", data]), run_json(["--endpoint", endpoints]));
         if is_sharded && arguments[0] == "trial-balance" {
-            assert_eq!(without_roundings(embedded), without_roundings(clustered), "{query}");
+            assert_eq!(
+                without_rounding_dependent_lines(embedded),
+                without_rounding_dependent_lines(clustered),
+                "{query}"
+            );
         } else {
             assert_eq!(embedded, clustered, "{query}");
         }

@@ -25,7 +25,7 @@ use std::sync::{Arc, OnceLock};
 
 const BODY_BYTES_MAX: usize = 16 << 20;
 /// The limit for payment files and sanctions lists.
-const FILE_BYTES_MAX: usize = 256 << 20;
+const UPLOADED_FILE_BYTES_MAX: usize = 256 << 20;
 const SECURITY_HEADERS: [(header::HeaderName, &str); 3] = [
     (header::CACHE_CONTROL, "no-store"),
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
@@ -149,7 +149,7 @@ impl InterbankApi {
         }
         let services = self.active_services()?;
         let is_file = matches!(segments[..], ["files"] | ["screening", "lists", ..]);
-        let body = read_body(body, if is_file { FILE_BYTES_MAX } else { BODY_BYTES_MAX }).await?;
+        let body = read_body(body, if is_file { UPLOADED_FILE_BYTES_MAX } else { BODY_BYTES_MAX }).await?;
         if !is_delegated {
             return payments::handle_payments_request(
                 &services.engine,

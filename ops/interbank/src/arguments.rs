@@ -17,18 +17,18 @@ docs/interbank.md describes the configuration; ops/examples/interbank.toml is an
 Exit codes: 0 done, 1 rejected, 2 invalid arguments, 3 the service or the ledger is unavailable.")]
 pub(crate) struct InterbankArguments {
     #[command(subcommand)]
-    pub(crate) task: Option<InterbankTask>,
+    pub(crate) task: Option<InterbankSubcommand>,
     /// The configuration.
     #[arg(long, global = true, value_name = "FILE", default_value = "/etc/fen/interbank.toml")]
     pub(crate) config: PathBuf,
 }
 
 #[derive(Subcommand, Debug)]
-pub(crate) enum InterbankTask {
+pub(crate) enum InterbankSubcommand {
     /// Show the settlement position, the work lists and the age of payments in doubt.
     #[command(after_help = "Example:\n  fen interbank status")]
     Status,
-    Pay(Box<InterbankOrder>),
+    Pay(Box<PaymentOrderArguments>),
     /// Pay the items of a credit transfer file (pain.001).
     #[command(
         after_help = "Example:\n  fen interbank pay-file salaries.xml\n\nSafe to repeat: each item is paid once."
@@ -166,7 +166,7 @@ It takes effect when a second user gives the same outcome.")]
   fen interbank pay DE89370400440532013000 FR1420041010050500013M02606 --loan 5 --from-name \"Ann Weber\" --to-name \"Auto SA\" --to-bank PSSTFRPP
 
 Safe to repeat with the same --id or --loan. Exit codes: 0 accepted, which is not yet settled; 1 rejected.")]
-pub(crate) struct InterbankOrder {
+pub(crate) struct PaymentOrderArguments {
     /// The payer's account number.
     pub(crate) from: String,
     /// The payee's account number.

@@ -31,14 +31,14 @@ mod transaction;
 pub use api::{ApiError, ApiRequest};
 pub use config::CardsConfig;
 
-use crate::record_log::RecordLedger;
+use crate::record_log::RecordLogLedger;
 use arguments::CardCommand;
 use config::ProgrammeId;
 use fen_book::AccountId;
 use fen_connection::Connection;
 use fen_terms::Currency;
-use history::TransactionHistory;
-use message::{MessageRequest, format_amount};
+use history::CardTransactionHistory;
+use message::{CardMessageRequest, format_amount};
 use registry::{BankCardAccounts, CardRegistry, CardState};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -97,7 +97,7 @@ fn card_step_json(step: &CardStep, currency: Currency) -> Value {
 
 impl CardService {
     /// Creates the API. This does not contact the ledger.
-    pub(crate) fn new(config: &CardsConfig, ledger: Arc<dyn RecordLedger>) -> Self {
+    pub(crate) fn new(config: &CardsConfig, ledger: Arc<dyn RecordLogLedger>) -> Self {
         Self { config: config.clone(), registry: CardRegistry::new(ledger) }
     }
 
@@ -146,10 +146,10 @@ impl CardService {
         self.registry.register_card(token, account, programme.unwrap_or_default())
     }
 
-    fn execute(&self, request: &MessageRequest) -> Result<Value, ApiError> {
+    fn execute(&self, request: &CardMessageRequest) -> Result<Value, ApiError> {
         let card = self.registry.load(request.parse_card_token()?)?;
         let message = request.validate(card.currency)?;
-        let mut history = TransactionHistory::load(&*self.registry.ledger, card, request.transaction())?;
+        let mut history = CardTransactionHistory::load(&*self.registry.ledger, card, request.transaction())?;
         let ((step, state), is_duplicate) = history.execute(message, &self.config)?;
         let mut response = card_step_json(&step, card.currency);
         response["duplicate"] = is_duplicate.into();
@@ -159,7 +159,7 @@ impl CardService {
 
     fn card_transaction_json(&self, token: CardToken, id: &str) -> Result<Value, ApiError> {
         let card = self.registry.load(token)?;
-        let history = TransactionHistory::load(&*self.registry.ledger, card, id)?;
+        let history = CardTransactionHistory::load(&*self.registry.ledger, card, id)?;
         if history.entries.is_empty() {
             return Err(ApiError::NotFound("the card has no such transaction".to_owned()));
         }

@@ -11,7 +11,7 @@
 //! value that each process draws, so they do not repeat after a crash or a restore.
 
 use fen_encryption::Keys;
-use fen_encryption::keys::is_sealed;
+use fen_encryption::keys::has_encryption_header;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use std::fs::{self, File, OpenOptions};
@@ -54,11 +54,11 @@ impl StateCipher {
     /// Reads the directory's data key, or creates one if `may_create`. Encrypts it with the bank's newest key.
     pub(crate) fn open(directory: &Path, keys: Option<&Keys>, may_create: bool) -> io::Result<Self> {
         let (secret, is_current) = match (fs::read(directory.join("key")), keys) {
-            (Ok(stored), None) if is_sealed(&stored) => {
+            (Ok(stored), None) if has_encryption_header(&stored) => {
                 return Err(invalid_data_error("it is encrypted; set `key` or `key_command`"));
             }
-            (Ok(stored), Some(keys)) if is_sealed(&stored) => {
-                let is_current = keys.is_newest(&stored);
+            (Ok(stored), Some(keys)) if has_encryption_header(&stored) => {
+                let is_current = keys.uses_newest_key(&stored);
                 (keys.open(DATA_KEY_NAME, stored).map_err(invalid_data_error)?, is_current)
             }
             (Ok(stored), _) => (stored, keys.is_none()),

@@ -2,7 +2,7 @@
 
 mod output;
 
-use crate::arguments::{InterbankArguments, InterbankOrder, InterbankTask};
+use crate::arguments::{InterbankArguments, InterbankSubcommand, PaymentOrderArguments};
 use crate::config::InterbankConfig;
 use crate::error::InterbankError;
 use crate::http::HttpClient;
@@ -24,7 +24,7 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-const TOKEN_VARIABLE: &str = "FEN_INTERBANK_TOKEN";
+const TOKEN_ENV_VAR: &str = "FEN_INTERBANK_TOKEN";
 /// The request timeout, long enough for a large payment file or sanctions list.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(10);
 
@@ -75,7 +75,7 @@ pub fn main() -> ExitCode {
 
 /// Returns the output and the exit code.
 async fn run(program: &FenInterbank) -> Result<(Vec<u8>, u8), InterbankError> {
-    if let Some(InterbankTask::User { name, role, out }) = &program.arguments.task {
+    if let Some(InterbankSubcommand::User { name, role, out }) = &program.arguments.task {
         return Ok((create_user(name, role, out, program.json)?.into_bytes(), 0));
     }
     let config = InterbankConfig::read(&program.arguments.config)?;
@@ -83,12 +83,12 @@ async fn run(program: &FenInterbank) -> Result<(Vec<u8>, u8), InterbankError> {
         return service::run(config).await.map(|()| (Vec::new(), 0));
     };
     let body = send(&config, program.token.as_deref(), build_service_call(task)?).await?;
-    if matches!(task, InterbankTask::Message { hash: Some(_) }) {
+    if matches!(task, InterbankSubcommand::Message { hash: Some(_) }) {
         return Ok((body.to_vec(), 0));
     }
     let value: Value =
         serde_json::from_slice(&body).map_err(|error| InterbankError::unavailable("response", error))?;
-    let exit_code = if matches!(task, InterbankTask::Pay(_) | InterbankTask::PayFile { .. }) {
+    let exit_code = if matches!(task, InterbankSubcommand::Pay(_) | InterbankSubcommand::PayFile { .. }) {
         output::exit_code(&value)
     } else {
         0
@@ -126,7 +126,7 @@ fn percent_encode(text: &str) -> String {
     })
 }
 
-fn order_json(order: &InterbankOrder) -> Value {
+fn payment_order_json(order: &PaymentOrderArguments) -> Value {
     json!({
         "id": order.id, "amount": order.amount, "loan": order.loan,
         "debtor": {"name": order.from_name, "account": order.from},
@@ -135,15 +135,17 @@ fn order_json(order: &InterbankOrder) -> Value {
     })
 }
 
-fn build_service_call(task: &InterbankTask) -> Result<HttpRequestParts, InterbankError> {
-    use InterbankTask as T;
+fn build_service_call(task: &InterbankSubcommand) -> Result<HttpRequestParts, InterbankError> {
+    use InterbankSubcommand as T;
     let get = |path: &str| ("GET", format!("/v1/{path}"), Vec::new());
     let operation = |payment: &str, name: &str, body: Value| {
         ("POST", format!("/v1/payments/{}/{name}", percent_encode(payment)), body.to_string().into_bytes())
     };
     Ok(match task {
         T::Status | T::User { .. } => get("status"),
-        T::Pay(order) => ("POST", "/v1/payments".to_owned(), order_json(order).to_string().into_bytes()),
+        T::Pay(order) => {
+            ("POST", "/v1/payments".to_owned(), payment_order_json(order).to_string().into_bytes())
+        }
         T::PayFile { file } => {
             let content = fs::read(file).map_err(|error| InterbankError::invalid(file.display(), error))?;
             ("POST", "/v1/files".to_owned(), content)
@@ -190,8 +192,8 @@ async fn send(
         Some(file) => {
             fs::read_to_string(file).map_err(|error| InterbankError::invalid(file.display(), error))?
         }
-        None => std::env::var(TOKEN_VARIABLE).map_err(|_| {
-            InterbankError::Invalid(format!("give a user's token with --token or {TOKEN_VARIABLE}"))
+        None => std::env::var(TOKEN_ENV_VAR).map_err(|_| {
+            InterbankError::Invalid(format!("give a user's token with --token or {TOKEN_ENV_VAR}"))
         })?,
     };
     let (origin, ca) = match &config.tls {

@@ -2,7 +2,7 @@
 //! relative to the file's directory.
 
 use crate::error::InterbankError;
-use crate::scheme::Profile;
+use crate::scheme::SchemeProfile;
 use crate::{cards, screening};
 use fen_book::AccountId;
 use fen_encryption::Keys;
@@ -70,7 +70,7 @@ pub(crate) enum RecallPolicy {
 /// An account id. TOML integers have only 64 bits, so it may be a string.
 #[derive(Deserialize, Debug)]
 #[serde(untagged)]
-enum AccountSetting {
+enum ConfiguredAccountId {
     Number(u64),
     Text(String),
 }
@@ -78,9 +78,9 @@ enum AccountSetting {
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 struct AccountsConfig {
-    settlement: AccountSetting,
-    in_doubt: AccountSetting,
-    suspense: AccountSetting,
+    settlement: ConfiguredAccountId,
+    in_doubt: ConfiguredAccountId,
+    suspense: ConfiguredAccountId,
 }
 
 /// The transport settings: either `inbox` and `outbox` for directories, or the other five keys for HTTPS.
@@ -126,7 +126,7 @@ pub(crate) struct SchemeAccounts {
 /// The validated rules for payments.
 #[derive(Debug)]
 pub(crate) struct PaymentRules {
-    pub(crate) profile: Profile,
+    pub(crate) profile: SchemeProfile,
     pub(crate) currency: Currency,
     pub(crate) bank: String,
     pub(crate) clearing_house: String,
@@ -174,7 +174,7 @@ impl InterbankConfig {
         for path in paths {
             *path = base.join(&path);
         }
-        if Profile::builtin(&config.scheme).is_none() {
+        if SchemeProfile::builtin(&config.scheme).is_none() {
             config.scheme = base.join(&config.scheme).display().to_string();
         }
         if config.tls.is_none() && !config.listen.ip().is_loopback() {
@@ -208,7 +208,7 @@ impl InterbankConfig {
     /// Loads the scheme's profile and converts the settings that depend on it.
     pub(crate) fn load_payment_rules(&self) -> Result<PaymentRules, InterbankError> {
         let profile =
-            Profile::load(&self.scheme).map_err(|error| InterbankError::invalid("scheme", error))?;
+            SchemeProfile::load(&self.scheme).map_err(|error| InterbankError::invalid("scheme", error))?;
         let currency = Currency::from_code(&profile.currency)
             .ok_or_else(|| InterbankError::invalid("scheme", "the currency is not in ISO 4217"))?;
         for (key, id) in [("bank", &self.bank), ("clearing_house", &self.clearing_house)] {
@@ -223,10 +223,12 @@ impl InterbankConfig {
                 .transpose();
             minor.map_err(|cause| InterbankError::invalid(key, cause))
         };
-        let account = |key: &str, setting: &AccountSetting| {
+        let account = |key: &str, setting: &ConfiguredAccountId| {
             let id = match setting {
-                AccountSetting::Number(number) => Some(u128::from(*number)),
-                AccountSetting::Text(text) => values::parse_id(text).or_else(|| values::lenient_iban(text)),
+                ConfiguredAccountId::Number(number) => Some(u128::from(*number)),
+                ConfiguredAccountId::Text(text) => {
+                    values::parse_id(text).or_else(|| values::lenient_iban_account_id(text))
+                }
             };
             id.map(AccountId::new)
                 .ok_or_else(|| InterbankError::invalid(key, "expected an account id or IBAN"))
@@ -263,7 +265,7 @@ impl PaymentRules {
     /// Returns the ledger account for an account number of this bank. The settlement account and the account
     /// for payments in doubt have no number.
     pub(crate) fn resolve_account_number(&self, number: &str) -> Option<AccountId> {
-        let id = match values::iban_account(number) {
+        let id = match values::account_id_from_iban(number) {
             Ok(derived) => {
                 let code = self.iban_bank_code.as_deref();
                 let digits = code.and_then(|code| number.get(4..)?.strip_prefix(code));

@@ -28,7 +28,9 @@ use crate::error::InterbankError;
 use crate::ids::{self, PaymentId};
 use crate::iso::{self, reason};
 use crate::ledger::{PostingResult, SchemeLedger};
-use crate::machine::{PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, PhaseMessage, next_state};
+use crate::machine::{
+    MessageOnPhaseEntry, PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, next_state,
+};
 use crate::payment::{PaymentReason, PaymentRecord, now_ms};
 use crate::position::PositionLimit;
 use crate::scheme;
@@ -46,7 +48,7 @@ use tokio::sync::{OwnedMutexGuard, RwLock, Semaphore, mpsc};
 /// The maximum number of messages, and of timers, that are processed at once.
 const CONCURRENT_TASKS_MAX: usize = 8_192;
 /// The number of transactions of one message or request that are processed at once.
-const CONCURRENT_ITEMS_MAX: usize = 1_024;
+const CONCURRENT_TRANSACTIONS_MAX: usize = 1_024;
 
 /// A unit of work. Boxing keeps the futures, and the time to compile them, small.
 pub(crate) type EngineFuture<'a, T = ()> =
@@ -132,7 +134,7 @@ pub(crate) async fn run_concurrently<T>(
 ) -> Vec<Result<T, InterbankError>> {
     let mut results = Vec::with_capacity(work.len());
     while !work.is_empty() {
-        let chunk: Vec<_> = work.drain(..work.len().min(CONCURRENT_ITEMS_MAX)).collect();
+        let chunk: Vec<_> = work.drain(..work.len().min(CONCURRENT_TRANSACTIONS_MAX)).collect();
         results.extend(futures_util::future::join_all(chunk).await);
     }
     results
@@ -142,7 +144,7 @@ fn encode(payment: &PaymentRecord) -> Result<StoreWrite, InterbankError> {
     let mut bytes = Vec::with_capacity(2 << 10);
     serde_json::to_writer(&mut bytes, payment)
         .map_err(|error| InterbankError::unavailable(payment.id, error))?;
-    Ok(StoreTable::Payments.put_write(&payment.id.to_bytes(), bytes))
+    Ok(StoreTable::Payments.build_put(&payment.id.to_bytes(), bytes))
 }
 
 impl PaymentEngine {
@@ -176,7 +178,7 @@ impl PaymentEngine {
         {
             let payment = engine.require_payment(id)?;
             if payment.state.phase == PaymentPhase::Reserving {
-                engine.position.restore_admission(id, payment.terms.amount);
+                engine.position.restore_admitted_payment(id, payment.terms.amount);
             }
             lock_ignoring_poison(&engine.tracker).update(&payment, Some(0));
         }
@@ -238,11 +240,11 @@ impl PaymentEngine {
         let payment = &mut edit.payment;
         (payment.state, payment.changed_ms) = (state, now_ms());
         if state.is_posted_to_settlement() && !before.is_posted_to_settlement() {
-            edit.staged.writes.push(StoreTable::Unreconciled.put_write(&payment.id.to_bytes(), Vec::new()));
+            edit.staged.writes.push(StoreTable::Unreconciled.build_put(&payment.id.to_bytes(), Vec::new()));
         }
         let Some(message) = state.message_to_send() else { return true };
         payment.sent_ms = payment.changed_ms;
-        if message != PhaseMessage::Payment {
+        if message != MessageOnPhaseEntry::Payment {
             self.stage_status_response(edit);
         } else if let Err(error) = self.stage_payment_message(edit) {
             edit.payment.state = before;
@@ -263,9 +265,12 @@ impl PaymentEngine {
     async fn save(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
         let (payment, mut staged) = (&edit.payment, std::mem::take(&mut edit.staged));
         staged.writes.push(encode(payment)?);
-        match (lock_ignoring_poison(&self.tracker).contains(payment.id), WorkList::is_on_any_list(payment)) {
+        match (
+            lock_ignoring_poison(&self.tracker).contains(payment.id),
+            WorkList::is_on_any_work_list(payment),
+        ) {
             (false, true) => {
-                staged.writes.push(StoreTable::Watched.put_write(&payment.id.to_bytes(), Vec::new()));
+                staged.writes.push(StoreTable::Watched.build_put(&payment.id.to_bytes(), Vec::new()));
             }
             (true, false) => staged.writes.push(StoreTable::Watched.delete(&payment.id.to_bytes())),
             (true, true) | (false, false) => {}
@@ -328,8 +333,8 @@ impl PaymentEngine {
             iso::Message { id, created: crate::payment::timestamp_from_ms(now_ms()), from, to, body };
         let bytes = profile.write(&message).map_err(|error| InterbankError::Invalid(error.to_string()))?;
         let hash = ids::sha256_hex(&bytes);
-        staged.writes.push(StoreTable::Messages.put_write(hash.as_bytes(), bytes.clone()));
-        staged.writes.push(StoreTable::Outbox.put_write(hash.as_bytes(), Vec::new()));
+        staged.writes.push(StoreTable::Messages.build_put(hash.as_bytes(), bytes.clone()));
+        staged.writes.push(StoreTable::Outbox.build_put(hash.as_bytes(), Vec::new()));
         staged.messages.push(OutboundMessage { hash: hash.clone(), bytes: bytes.into() });
         Ok(hash)
     }
@@ -372,7 +377,7 @@ impl PaymentEngine {
         }
         // Screening has no external effects, so its result is committed together with the previous step.
         if edit.payment.state.pending_action() == Some(PaymentAction::Screen) {
-            let (event, reason) = self.check_outgoing_clearance(&edit.payment)?;
+            let (event, reason) = self.check_approval_and_screening(&edit.payment)?;
             if let Some(reason) = &reason {
                 let verb = if event == PaymentEvent::Hold { "Held" } else { "Blocked" };
                 edit.payment.add_history_line(format!("{verb}: {}", reason.text));
@@ -404,7 +409,7 @@ impl PaymentEngine {
     }
 
     /// Decides whether an outgoing payment may leave.
-    fn check_outgoing_clearance(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
+    fn check_approval_and_screening(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
         let is_large = self.rules.approve_above.is_some_and(|limit| payment.terms.amount > limit);
         if is_large && payment.order_id.is_some() && payment.follow_up.approved_by.is_none() {
             let reason = PaymentReason::new(reason::AMOUNT_NOT_ALLOWED, "a second user must approve it");

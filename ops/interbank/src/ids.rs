@@ -19,15 +19,15 @@ pub(crate) struct PaymentId(u128);
 /// A count grows only when the ledger reports that the current id has failed for good. A program that has lost the
 /// counts therefore arrives at the same ids again, and never posts twice.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct ConsumedIds {
+pub(crate) struct ConsumedTransferIdCounts {
     cover: u32,
     book: u32,
     suspend: u32,
 }
 
-impl ConsumedIds {
+impl ConsumedTransferIdCounts {
     /// Advances a posting to its next transfer id. Returns `false` if the posting has no further id.
-    pub(crate) fn try_advance(&mut self, posting: PaymentPosting) -> bool {
+    pub(crate) fn try_advance_transfer_id(&mut self, posting: PaymentPosting) -> bool {
         use PaymentPosting as P;
         let count = match posting {
             P::Cover => &mut self.cover,
@@ -81,7 +81,11 @@ impl PaymentId {
     }
 
     /// Returns the id of one of this payment's ledger transfers.
-    pub(crate) fn transfer_id(self, posting: PaymentPosting, consumed: ConsumedIds) -> TransferId {
+    pub(crate) fn transfer_id(
+        self,
+        posting: PaymentPosting,
+        consumed: ConsumedTransferIdCounts,
+    ) -> TransferId {
         let (name, attempt) = match posting {
             PaymentPosting::Reserve => return TransferId::new(self.0),
             PaymentPosting::Post => ("post", 0),

@@ -17,15 +17,15 @@ use serde_json::{Value, json};
 
 /// The first of the payments' transfer codes, which follow the order of `PaymentKind`. The next two constants are the
 /// codes for transfers between a customer and the bank's own accounts.
-const FIRST_PAYMENT_CODE: u16 = 9_730;
+const FIRST_PAYMENT_TRANSFER_CODE: u16 = 9_730;
 const IN_DOUBT_TRANSFER_CODE: u16 = 9_734;
-const ASSIGNMENT_TRANSFER_CODE: u16 = 9_735;
+const SUSPENSE_TO_CUSTOMER_CODE: u16 = 9_735;
 /// The code of the settlement account, if the program opens it. The other two accounts have the next two codes.
-const FIRST_ACCOUNT_CODE: u16 = 9_730;
+const FIRST_SCHEME_ACCOUNT_CODE: u16 = 9_730;
 
 /// The facts about a loan that payments need.
 #[derive(Debug)]
-pub(crate) struct LoanFacts {
+pub(crate) struct LoanPaymentDetails {
     pub(crate) account: AccountId,
     pub(crate) drawn: u128,
     pub(crate) is_repayable: bool,
@@ -56,7 +56,7 @@ impl SchemeLedger {
         let found = self.client.lookup_accounts(&ids).await?;
         let limits =
             AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS.with(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
-        for ((id, found), code) in ids.into_iter().zip(found).zip(FIRST_ACCOUNT_CODE..) {
+        for ((id, found), code) in ids.into_iter().zip(found).zip(FIRST_SCHEME_ACCOUNT_CODE..) {
             let invalid = |cause: &str| Err(InterbankError::invalid(format!("account {id}"), cause));
             if let Some(account) = found {
                 if account.ledger != self.currency || account.flags.intersects(limits) {
@@ -90,9 +90,12 @@ impl SchemeLedger {
         })
     }
 
-    pub(crate) async fn fetch_loan_facts(&self, id: u128) -> Result<Option<LoanFacts>, InterbankError> {
+    pub(crate) async fn fetch_loan_payment_details(
+        &self,
+        id: u128,
+    ) -> Result<Option<LoanPaymentDetails>, InterbankError> {
         #[derive(Deserialize)]
-        struct LoanFields {
+        struct LoanResponseFields {
             account_id: String,
             drawn: String,
             payoff: String,
@@ -103,9 +106,9 @@ impl SchemeLedger {
         let Some(text) = self.client.lookup_loans(&[id]).await?.pop().flatten() else {
             return Ok(None);
         };
-        let facts = serde_json::from_str(&text).ok().and_then(|loan: LoanFields| {
+        let facts = serde_json::from_str(&text).ok().and_then(|loan: LoanResponseFields| {
             let (account, drawn) = (loan.account_id.parse().ok()?, loan.drawn.parse().ok()?);
-            Some(LoanFacts { account, drawn, is_repayable: loan.payoff != "0" })
+            Some(LoanPaymentDetails { account, drawn, is_repayable: loan.payoff != "0" })
         });
         facts.map(Some).ok_or_else(|| InterbankError::unavailable("ledger", "malformed loan"))
     }
@@ -119,7 +122,7 @@ impl SchemeLedger {
             (false, CreditTarget::Suspense) => (settlement, suspense),
             (false, CreditTarget::Account | CreditTarget::Loan) => (settlement, customer),
         };
-        let code = FIRST_PAYMENT_CODE + payment.kind as u16;
+        let code = FIRST_PAYMENT_TRANSFER_CODE + payment.kind as u16;
         let ((debit, credit), flags, pending, code) = match posting {
             P::Reserve => (reserved, F::PENDING, None, code),
             P::Post => (reserved, F::POST_PENDING_TRANSFER, Some(P::Reserve), code),
@@ -130,7 +133,7 @@ impl SchemeLedger {
             P::Book => ((in_doubt, settlement), F::NONE, None, code),
             P::Collect(_) => ((customer, in_doubt), F::NONE, None, IN_DOUBT_TRANSFER_CODE),
             P::Suspend => ((settlement, suspense), F::NONE, None, code),
-            P::Assign(_) | P::Repay => ((suspense, customer), F::NONE, None, ASSIGNMENT_TRANSFER_CODE),
+            P::Assign(_) | P::Repay => ((suspense, customer), F::NONE, None, SUSPENSE_TO_CUSTOMER_CODE),
         };
         Transfer {
             id: payment.transfer_id(posting),
@@ -161,7 +164,9 @@ impl SchemeLedger {
             let outcomes = self.client.create_transfers(&[self.build_transfer(payment, posting)]).await?;
             let outcome =
                 outcomes.first().ok_or_else(|| InterbankError::unavailable("ledger", "no result"))?;
-            if outcome.status != S::IdAlreadyFailed || !payment.follow_up.consumed_ids.try_advance(posting) {
+            if outcome.status != S::IdAlreadyFailed
+                || !payment.follow_up.consumed_ids.try_advance_transfer_id(posting)
+            {
                 break outcome.status;
             }
         };

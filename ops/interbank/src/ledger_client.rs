@@ -8,52 +8,52 @@ use fen_book::{
 use std::pin::Pin;
 
 /// A call in flight.
-pub(crate) type LedgerCall<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientError>> + Send + 'a>>;
+pub(crate) type LedgerCallFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientError>> + Send + 'a>>;
 
 /// See the methods of [`Client`] with the same names.
 pub(crate) trait LedgerClient: Send + Sync {
     fn create_accounts<'a>(
         &'a self,
         accounts: &'a [Account],
-    ) -> LedgerCall<'a, Vec<Outcome<CreateAccountStatus>>>;
+    ) -> LedgerCallFuture<'a, Vec<Outcome<CreateAccountStatus>>>;
     fn create_transfers<'a>(
         &'a self,
         transfers: &'a [Transfer],
-    ) -> LedgerCall<'a, Vec<Outcome<CreateTransferStatus>>>;
-    fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCall<'a, Vec<Option<Account>>>;
-    fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCall<'a, Vec<Option<Transfer>>>;
-    fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCall<'a, Vec<Option<String>>>;
-    fn execute<'a>(&'a self, command: &'a str) -> LedgerCall<'a, String>;
+    ) -> LedgerCallFuture<'a, Vec<Outcome<CreateTransferStatus>>>;
+    fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCallFuture<'a, Vec<Option<Account>>>;
+    fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCallFuture<'a, Vec<Option<Transfer>>>;
+    fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCallFuture<'a, Vec<Option<String>>>;
+    fn execute<'a>(&'a self, command: &'a str) -> LedgerCallFuture<'a, String>;
 }
 
 impl LedgerClient for Client {
     fn create_accounts<'a>(
         &'a self,
         accounts: &'a [Account],
-    ) -> LedgerCall<'a, Vec<Outcome<CreateAccountStatus>>> {
+    ) -> LedgerCallFuture<'a, Vec<Outcome<CreateAccountStatus>>> {
         Box::pin(Self::create_accounts(self, accounts))
     }
 
     fn create_transfers<'a>(
         &'a self,
         transfers: &'a [Transfer],
-    ) -> LedgerCall<'a, Vec<Outcome<CreateTransferStatus>>> {
+    ) -> LedgerCallFuture<'a, Vec<Outcome<CreateTransferStatus>>> {
         Box::pin(Self::create_transfers(self, transfers))
     }
 
-    fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCall<'a, Vec<Option<Account>>> {
+    fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCallFuture<'a, Vec<Option<Account>>> {
         Box::pin(Self::lookup_accounts(self, ids))
     }
 
-    fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCall<'a, Vec<Option<Transfer>>> {
+    fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCallFuture<'a, Vec<Option<Transfer>>> {
         Box::pin(Self::lookup_transfers(self, ids))
     }
 
-    fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCall<'a, Vec<Option<String>>> {
+    fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCallFuture<'a, Vec<Option<String>>> {
         Box::pin(Self::lookup_loans(self, ids))
     }
 
-    fn execute<'a>(&'a self, command: &'a str) -> LedgerCall<'a, String> {
+    fn execute<'a>(&'a self, command: &'a str) -> LedgerCallFuture<'a, String> {
         Box::pin(Self::execute(self, command))
     }
 }

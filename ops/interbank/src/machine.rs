@@ -189,7 +189,7 @@ pub enum PaymentAction {
 
 /// A message that is sent on entering a phase.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum PhaseMessage {
+pub enum MessageOnPhaseEntry {
     /// The credit transfer or return itself.
     Payment,
     /// The acceptance of an incoming payment.
@@ -248,13 +248,13 @@ impl PaymentState {
     }
 
     /// Returns the message that is sent on entering this state's phase.
-    pub const fn message_to_send(self) -> Option<PhaseMessage> {
+    pub const fn message_to_send(self) -> Option<MessageOnPhaseEntry> {
         if matches!(self.phase, PaymentPhase::Sent) {
-            Some(PhaseMessage::Payment)
+            Some(MessageOnPhaseEntry::Payment)
         } else if matches!(self.phase, PaymentPhase::Accepted) {
-            Some(PhaseMessage::Acceptance)
+            Some(MessageOnPhaseEntry::Acceptance)
         } else if matches!(self.phase, PaymentPhase::Declined) {
-            Some(PhaseMessage::Rejection)
+            Some(MessageOnPhaseEntry::Rejection)
         } else {
             None
         }

@@ -1,6 +1,6 @@
 //! The record of a payment, as the store keeps it and as the API and the pages show it.
 
-use crate::ids::{ConsumedIds, PaymentId};
+use crate::ids::{ConsumedTransferIdCounts, PaymentId};
 use crate::iso;
 use crate::machine::{PaymentPhase, PaymentPosting, PaymentState};
 use fen_book::TransferId;
@@ -120,14 +120,14 @@ pub(crate) struct PaymentRecall {
 /// A clerk's proposed outcome for a payment in doubt, without a message from the clearing house. A second clerk must
 /// confirm it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct ProposedOutcome {
+pub(crate) struct ProposedInDoubtOutcome {
     pub(crate) is_settled: bool,
     pub(crate) by: String,
 }
 
 /// One line of a payment's history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct HistoryLine {
+pub(crate) struct PaymentHistoryEntry {
     pub(crate) at_ms: i64,
     pub(crate) text: String,
     /// The hash of the message that was sent or received.
@@ -174,7 +174,7 @@ pub(crate) struct PaymentFollowUp {
     pub(crate) returned: u128,
     pub(crate) returns_rejected: u32,
     pub(crate) recall: Option<PaymentRecall>,
-    pub(crate) proposal: Option<ProposedOutcome>,
+    pub(crate) proposal: Option<ProposedInDoubtOutcome>,
     /// Whether money in suspense waits only for screening, and then goes to the payment's account.
     pub(crate) awaits_screening: bool,
     /// The ids of messages that were rejected as duplicates. A status for such a message does not apply to this
@@ -182,7 +182,7 @@ pub(crate) struct PaymentFollowUp {
     pub(crate) duplicates: Vec<String>,
     /// The reason why the ledger rejected a transfer that the payment requires. Cleared when a retry succeeds.
     pub(crate) stalled: Option<String>,
-    pub(crate) consumed_ids: ConsumedIds,
+    pub(crate) consumed_ids: ConsumedTransferIdCounts,
 }
 
 impl PaymentFollowUp {
@@ -217,7 +217,7 @@ pub(crate) struct PaymentRecord {
     pub(crate) statement: Option<String>,
     #[serde(default, skip_serializing_if = "PaymentFollowUp::is_empty")]
     pub(crate) follow_up: PaymentFollowUp,
-    pub(crate) history: Vec<HistoryLine>,
+    pub(crate) history: Vec<PaymentHistoryEntry>,
 }
 
 impl PaymentRecord {
@@ -252,12 +252,17 @@ impl PaymentRecord {
     }
 
     /// Adds a line to the history and returns it.
-    pub(crate) fn add_history_line(&mut self, text: impl Into<String>) -> &mut HistoryLine {
+    pub(crate) fn add_history_line(&mut self, text: impl Into<String>) -> &mut PaymentHistoryEntry {
         if self.history.len() >= HISTORY_LINES_MAX {
             self.history.remove(HISTORY_LINES_MAX / 2);
         }
         let index = self.history.len();
-        self.history.push(HistoryLine { at_ms: now_ms(), text: text.into(), message: None, transfer: None });
+        self.history.push(PaymentHistoryEntry {
+            at_ms: now_ms(),
+            text: text.into(),
+            message: None,
+            transfer: None,
+        });
         &mut self.history[index]
     }
 
@@ -276,7 +281,7 @@ impl PaymentRecord {
     }
 
     /// Returns the payment's effect on the settlement position.
-    pub(crate) fn position_change(&self) -> i128 {
+    pub(crate) fn settlement_position_change(&self) -> i128 {
         if self.kind.is_outgoing() {
             -saturating_to_i128(self.terms.amount)
         } else {
@@ -348,7 +353,7 @@ impl PaymentRecord {
 
     /// Returns the payment as the API shows it.
     pub(crate) fn to_json(&self) -> Value {
-        let line = |line: &HistoryLine| {
+        let line = |line: &PaymentHistoryEntry| {
             let at = timestamp_from_ms(line.at_ms).to_string();
             json!({"at": at, "text": line.text, "message": line.message, "transfer": line.transfer})
         };

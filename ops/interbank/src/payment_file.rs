@@ -17,7 +17,7 @@ use jiff::civil::Date;
 
 /// The orders of a file.
 #[derive(Debug)]
-pub(crate) struct OrderFile {
+pub(crate) struct PaymentOrderFile {
     /// Identifies the file by its initiator and message id.
     pub(crate) id: String,
     pub(crate) orders: Vec<OrderRequest>,
@@ -28,7 +28,7 @@ fn file_error(error: &FileError) -> InterbankError {
 }
 
 /// Reads a file. It is rejected as a whole if it is malformed, or if any of its items is for a day after `today`.
-pub(crate) fn read(bytes: &[u8], today: Date) -> Result<OrderFile, InterbankError> {
+pub(crate) fn read(bytes: &[u8], today: Date) -> Result<PaymentOrderFile, InterbankError> {
     let rules = PaymentFileRules::default();
     let mut source = fen_payments::open::open(bytes, &rules).map_err(|error| file_error(&error))?;
     let file =
@@ -50,7 +50,7 @@ pub(crate) fn read(bytes: &[u8], today: Date) -> Result<OrderFile, InterbankErro
     for (index, order) in orders.iter_mut().enumerate() {
         order.id = Some(format!("file-{id}-{}", index + 1));
     }
-    Ok(OrderFile { id, orders })
+    Ok(PaymentOrderFile { id, orders })
 }
 
 /// Returns the items, and the latest requested execution date.

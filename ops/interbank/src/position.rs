@@ -15,7 +15,7 @@ use std::sync::Mutex;
 use std::time::Instant;
 
 #[derive(Default)]
-struct AdmissionState {
+struct PositionLimitState {
     reading: Option<(Instant, SettlementPosition)>,
     /// The admitted payments whose reservation has no result yet, and their sum.
     in_flight: HashMap<PaymentId, i128>,
@@ -28,11 +28,11 @@ struct AdmissionState {
 /// Admits outgoing payments. See the module documentation.
 #[derive(Default)]
 pub(crate) struct PositionLimit {
-    admissions: Mutex<AdmissionState>,
+    admissions: Mutex<PositionLimitState>,
     is_reading: tokio::sync::Mutex<()>,
 }
 
-impl AdmissionState {
+impl PositionLimitState {
     fn add_in_flight(&mut self, id: PaymentId, amount: i128) {
         if self.in_flight.insert(id, amount).is_none() {
             self.in_flight_sum += amount;
@@ -52,7 +52,7 @@ impl AdmissionState {
 
 impl PositionLimit {
     /// Returns whether the payment fits within the limit, and if so counts it until [`Self::finish`].
-    pub(crate) async fn try_admit(
+    pub(crate) async fn try_admit_payment(
         &self,
         ledger: &SchemeLedger,
         id: PaymentId,
@@ -74,7 +74,7 @@ impl PositionLimit {
     }
 
     /// Counts a payment that was admitted before a restart.
-    pub(crate) fn restore_admission(&self, id: PaymentId, amount: u128) {
+    pub(crate) fn restore_admitted_payment(&self, id: PaymentId, amount: u128) {
         lock_ignoring_poison(&self.admissions).add_in_flight(id, saturating_to_i128(amount));
     }
 

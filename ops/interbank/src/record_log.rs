@@ -15,9 +15,9 @@ use fen_connection::{Connection, ConnectionError};
 use sha2::{Digest as _, Sha256};
 
 /// The maximum distance, in positions, from one record to the next.
-const POSITION_GAP_MAX: u64 = 8;
+const RECORD_POSITION_GAP_MAX: u64 = 8;
 /// The number of positions in the first lookup. It suffices for most logs.
-const LOOKUP_WINDOW_MIN: u64 = 2 * POSITION_GAP_MAX;
+const LOOKUP_WINDOW_MIN: u64 = 2 * RECORD_POSITION_GAP_MAX;
 const LOOKUP_WINDOW_MAX: u64 = 4_096;
 
 /// Returns 128 bits of the SHA-256 hash of a list of fields. Stored ids depend on it, so it must never change.
@@ -44,19 +44,19 @@ pub(crate) fn account_customer_number(account: u128) -> u64 {
 }
 
 /// A ledger that holds record logs.
-pub(crate) trait RecordLedger: Connection {
+pub(crate) trait RecordLogLedger: Connection {
     /// Looks up transfers between two of the bank's own accounts. A cluster needs only the shards that store them.
     fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError>;
 }
 
-impl RecordLedger for Network {
+impl RecordLogLedger for Network {
     fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError> {
         Ok(self.block_on(self.client().lookup_internal_transfers(&ids))?)
     }
 }
 
 #[cfg(test)]
-impl RecordLedger for fen_ledger::Ledger {
+impl RecordLogLedger for fen_ledger::Ledger {
     fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError> {
         <dyn Connection>::transfers(self, ids)
     }
@@ -107,7 +107,7 @@ impl RecordLog {
     /// Like [`Self::read`], for a log between two accounts of which every shard holds a part. It needs only one shard.
     pub(crate) fn read_from_single_shard(
         &mut self,
-        ledger: &dyn RecordLedger,
+        ledger: &dyn RecordLogLedger,
     ) -> Result<Vec<Transfer>, ConnectionError> {
         self.read_with_lookup(&|ids| ledger.records(ids))
     }
@@ -123,7 +123,7 @@ impl RecordLog {
                     self.next = position + 1;
                 }
             }
-            if self.next + POSITION_GAP_MAX <= positions.end {
+            if self.next + RECORD_POSITION_GAP_MAX <= positions.end {
                 return Ok(records);
             }
             window = LOOKUP_WINDOW_MAX.min(4 * window);
@@ -147,7 +147,7 @@ impl RecordLog {
                 record.debit_account_id, record.credit_account_id
             ))
         };
-        for position in self.next..self.next + POSITION_GAP_MAX {
+        for position in self.next..self.next + RECORD_POSITION_GAP_MAX {
             chain[0].id = self.id(position);
             let outcomes = ledger.create_transfers(&chain)?;
             let cause =

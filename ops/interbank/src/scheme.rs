@@ -14,9 +14,10 @@ pub use calendar::SchemeCalendar;
 pub use error::ScheduleError;
 pub use file::ProfileError;
 pub use profile::{
-    AccountFormat, AgentFormat, Profile, RejectionFormat, Screening, SettlementOutcome, Statuses,
+    AccountFormat, AgentFormat, RejectionFormat, SchemeProfile, SchemeStatusCodes, Screening,
+    SettlementOutcome,
 };
-pub use timing::{Cycles, RecallPeriod, RecallRules, SchemeClock, SettlementCycle};
+pub use timing::{CycleSchedule, RecallPeriod, RecallRules, SchemeTimeouts, SettlementCycle};
 
 // Short names, for use as `scheme::Outcome`.
-pub use {SchemeClock as Clock, SettlementOutcome as Outcome};
+pub use {SchemeTimeouts as Clock, SettlementOutcome as Outcome};

@@ -33,7 +33,7 @@ use fen_connection::Connection;
 use fen_customers::CustomerFile;
 use fen_screening::{PreparedName, SCORE_MAX, match_score};
 use jiff::Timestamp;
-use lists::{ListChange, ListRegistry, LoadedLists};
+use lists::{LoadedSanctionsLists, SanctionsListChange, SanctionsListRegistry};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -128,7 +128,7 @@ struct CompletedRescreening {
 
 /// The reason why payments cannot be screened.
 #[derive(Debug, thiserror::Error)]
-enum ListsError {
+enum SanctionsListsError {
     #[error(transparent)]
     Load(Arc<ApiError>),
     #[error("the required list {name} is not registered")]
@@ -139,7 +139,7 @@ enum ListsError {
 
 struct ScreeningState {
     /// The lists in force, or the reason why there are none.
-    lists: Result<Arc<LoadedLists>, Arc<ApiError>>,
+    lists: Result<Arc<LoadedSanctionsLists>, Arc<ApiError>>,
     rescreening: Option<CompletedRescreening>,
     is_rescreening_requested: bool,
     rescreening_error: Option<String>,
@@ -162,7 +162,7 @@ pub struct ScreeningService {
     config: ScreeningConfig,
     bank: ScreenedBank,
     /// Locked while the lists change. Always locked before `state`.
-    registry: Mutex<ListRegistry>,
+    registry: Mutex<SanctionsListRegistry>,
     state: Mutex<ScreeningState>,
     cases: Mutex<CaseStore>,
 }
@@ -180,7 +180,7 @@ fn storage_error(path: &Path, error: &dyn Display) -> ApiError {
 }
 
 /// Returns whether an alert repeats a case on the customer's own name.
-fn alert_repeats_case(alert: &Alert, own: &ScreeningCase) -> bool {
+fn alert_duplicates_customer_case(alert: &Alert, own: &ScreeningCase) -> bool {
     alert.entries == own.alert.entries
         && match_score(&PreparedName::new(&alert.name), &PreparedName::new(&own.alert.name)) == SCORE_MAX
 }
@@ -194,7 +194,7 @@ impl ScreeningService {
         cipher: Arc<StateCipher>,
         bank: ScreenedBank,
     ) -> Result<Self, ApiError> {
-        let registry = ListRegistry::open(directory.join("lists"))?;
+        let registry = SanctionsListRegistry::open(directory.join("lists"))?;
         let cases = Mutex::new(CaseStore::open(directory.join("cases"), cipher)?);
         let lists = registry.load(&bank).map(Arc::new).map_err(Arc::new);
         let state = ScreeningState {
@@ -214,18 +214,22 @@ impl ScreeningService {
     }
 
     /// Returns the lists in force, or the reason why payments cannot be screened.
-    fn valid_lists(&self, state: &ScreeningState, now: Timestamp) -> Result<Arc<LoadedLists>, ListsError> {
-        let lists = state.lists.clone().map_err(ListsError::Load)?;
+    fn valid_sanctions_lists(
+        &self,
+        state: &ScreeningState,
+        now: Timestamp,
+    ) -> Result<Arc<LoadedSanctionsLists>, SanctionsListsError> {
+        let lists = state.lists.clone().map_err(SanctionsListsError::Load)?;
         let registered = &lists.manifest.lists;
         if let Some(name) = self.config.required_lists.iter().find(|name| !registered.contains_key(*name)) {
-            return Err(ListsError::Missing { name: name.clone() });
+            return Err(SanctionsListsError::Missing { name: name.clone() });
         }
         if let Some(days) = self.config.list_age_days_max {
             let is_recent = |at: Timestamp| now.as_second() - at.as_second() <= i64::from(days) * DAY_SECONDS;
             if let Some((name, _)) =
                 registered.iter().find(|(_, list)| !list.registered_at.parse().is_ok_and(is_recent))
             {
-                return Err(ListsError::Expired { name: name.clone(), days });
+                return Err(SanctionsListsError::Expired { name: name.clone(), days });
             }
         }
         Ok(lists)
@@ -244,7 +248,7 @@ impl ScreeningService {
     ) -> Result<ScreeningVerdict, ApiError> {
         let customer = parties.account.map(|account| account_customer_number(account.get()));
         let state = lock_ignoring_poison(&self.state);
-        let Ok(lists) = self.valid_lists(&state, now) else { return Ok(ScreeningVerdict::NoList) };
+        let Ok(lists) = self.valid_sanctions_lists(&state, now) else { return Ok(ScreeningVerdict::NoList) };
         // Accept a rescreening up to two days old, which leaves time for the daily one to finish.
         let is_screened = |customer| {
             state
@@ -264,7 +268,7 @@ impl ScreeningService {
         for own in customer.into_iter().flat_map(|customer| cases.cases_for_customer(customer)) {
             verdict = verdict.max(own.verdict());
             // The customer's case covers their name once. A second party with the same name is another person.
-            if let Some(index) = alerts.iter().position(|alert| alert_repeats_case(alert, own)) {
+            if let Some(index) = alerts.iter().position(|alert| alert_duplicates_customer_case(alert, own)) {
                 alerts.remove(index);
             }
         }
@@ -276,8 +280,8 @@ impl ScreeningService {
     fn update_sanctions_list(&self, name: &str, file: Option<&[u8]>, caller: &str) -> Result<(), ApiError> {
         let registry = lock_ignoring_poison(&self.registry);
         let may_reset_manifest = !self.config.required_lists.is_empty();
-        let changed =
-            registry.apply_list_change(&self.bank, &ListChange { name, file, caller, may_reset_manifest });
+        let changed = registry
+            .apply_list_change(&self.bank, &SanctionsListChange { name, file, caller, may_reset_manifest });
         // After any other error, the ledger may still have recorded the change, so reload the lists.
         if !matches!(changed, Err(ApiError::Invalid(_) | ApiError::NotFound(_) | ApiError::Conflict(_))) {
             self.reload_lists(&registry);
@@ -285,7 +289,7 @@ impl ScreeningService {
         changed
     }
 
-    fn reload_lists(&self, registry: &ListRegistry) {
+    fn reload_lists(&self, registry: &SanctionsListRegistry) {
         let lists = registry.load(&self.bank).map(Arc::new).map_err(Arc::new);
         let mut state = lock_ignoring_poison(&self.state);
         state.retry_at = if lists.is_ok() { 0 } else { Timestamp::now().as_second() + RETRY_DELAY_SECONDS };
@@ -335,7 +339,7 @@ impl ScreeningService {
             cases.all().filter(|case| matches!(cases.case_status(case), "open" | "proposed")).count();
         drop(cases);
         let (state, now) = (lock_ignoring_poison(&self.state), Timestamp::now());
-        let problem = self.valid_lists(&state, now).err().map(|error| error.to_string());
+        let problem = self.valid_sanctions_lists(&state, now).err().map(|error| error.to_string());
         let last = state.rescreening.as_ref();
         json!({
             "valid": problem.is_none(),

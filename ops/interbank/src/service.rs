@@ -31,7 +31,7 @@ fn connect(config: &InterbankConfig) -> Result<Client, InterbankError> {
     let security = config
         .certificates
         .as_deref()
-        .map(|directory| ClientSecurity::load(directory, fen_net::NODES_NAME, token.is_some()));
+        .map(|directory| ClientSecurity::load(directory, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
     let security = security.transpose().map_err(|error| InterbankError::invalid("certificates", error))?;
     let options = ClientOptions { patience: REQUEST_TIMEOUT, attempt: ATTEMPT_TIMEOUT, security };
     Client::with_token(token, &config.cluster, options)
@@ -61,7 +61,7 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
     });
     http::serve(config.listen, tls.transpose()?, api.clone().into_router()).await?;
 
-    let store = wait_for_store(&config).await?;
+    let store = wait_for_store_lock(&config).await?;
     check_settings_unchanged(&store, &rules).await?;
     let ledger = SchemeLedger {
         client: Box::new(client),
@@ -93,7 +93,7 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
     }
 }
 
-async fn wait_for_store(config: &InterbankConfig) -> Result<PaymentStore, InterbankError> {
+async fn wait_for_store_lock(config: &InterbankConfig) -> Result<PaymentStore, InterbankError> {
     let keys = config.load_keys()?;
     if keys.is_none() {
         tracing::warn!(
@@ -132,7 +132,7 @@ async fn check_settings_unchanged(store: &PaymentStore, rules: &PaymentRules) ->
         )),
         None => {
             store
-                .commit(vec![StoreTable::Settings.put_write(SCHEME_SETTINGS_KEY, settings.into_bytes())])
+                .commit(vec![StoreTable::Settings.build_put(SCHEME_SETTINGS_KEY, settings.into_bytes())])
                 .wait_until_durable()
                 .await
         }

@@ -35,7 +35,7 @@ const INDEX_CACHE_BYTES: u64 = 256 << 20;
 /// The key under which the index records how much of the journal it covers. No table has the number 0.
 const INDEXED_POSITION_KEY: &[u8] = b"\0";
 /// The number of values that are copied out of expired segments while commits wait.
-const COPIED_VALUES_MAX: usize = 256;
+const COMPACTION_BATCH_VALUES_MAX: usize = 256;
 
 /// The key in [`StoreTable::Settings`] of the settings that must not change.
 pub(crate) const SCHEME_SETTINGS_KEY: &[u8] = b"scheme";
@@ -75,7 +75,7 @@ impl StoreTable {
         [&[self as u8], key].concat()
     }
 
-    pub(crate) fn put_write(self, key: &[u8], value: Vec<u8>) -> StoreWrite {
+    pub(crate) fn build_put(self, key: &[u8], value: Vec<u8>) -> StoreWrite {
         StoreWrite { key: self.prefixed_key(key), value: Some(value) }
     }
 
@@ -107,7 +107,7 @@ type KeyChanges = BTreeMap<Vec<u8>, Option<ValueLocation>>;
 
 /// The changes that the index does not have yet.
 #[derive(Default)]
-struct RecentChanges {
+struct UnindexedChanges {
     newest: KeyChanges,
     /// The changes that are being moved to the index.
     moving: Arc<KeyChanges>,
@@ -122,7 +122,7 @@ struct StoreFiles {
     index: sled::Db,
     /// The end of the part of the journal that the index covers. It is locked while the index changes.
     indexed: Mutex<u64>,
-    recent: Mutex<RecentChanges>,
+    recent: Mutex<UnindexedChanges>,
     failure: OnceLock<String>,
 }
 
@@ -168,7 +168,7 @@ impl PaymentStore {
         let end = journal.replay(indexed.map_or(0, u64::from_le_bytes), &mut |changes| {
             changes.iter().try_for_each(|(key, location)| write_index_entry(&index, key, *location))
         })?;
-        let recent = Mutex::new(RecentChanges { end, ..RecentChanges::default() });
+        let recent = Mutex::new(UnindexedChanges { end, ..UnindexedChanges::default() });
         let (end, indexed) = (Mutex::new(end), Mutex::new(0));
         let files =
             Arc::new(StoreFiles { journal, cipher, end, index, indexed, recent, failure: OnceLock::new() });
@@ -254,7 +254,7 @@ impl PaymentStore {
         needed: &[(StoreTable, Vec<u8>)],
     ) -> io::Result<()> {
         let files = &*self.files;
-        for keys in needed.chunks(COPIED_VALUES_MAX) {
+        for keys in needed.chunks(COMPACTION_BATCH_VALUES_MAX) {
             let (mut end, mut entries) = (lock_ignoring_poison(&files.end), Vec::new());
             for key in keys.iter().map(|(table, key)| table.prefixed_key(key)) {
                 if let Some(old) =
@@ -399,11 +399,11 @@ mod tests {
         let store = PaymentStore::open(directory.path(), None).unwrap().unwrap();
         let mut segments = fs::read_dir(directory.path().join("journal")).unwrap();
         let (table, journal) = (StoreTable::Inbox, segments.next().unwrap().unwrap().path());
-        store.commit(vec![table.put_write(b"a", b"1".to_vec())]).wait_until_durable().await.unwrap();
-        store.commit(vec![table.put_write(b"b", b"2".to_vec())]).wait_until_durable().await.unwrap();
+        store.commit(vec![table.build_put(b"a", b"1".to_vec())]).wait_until_durable().await.unwrap();
+        store.commit(vec![table.build_put(b"b", b"2".to_vec())]).wait_until_durable().await.unwrap();
         let second = fs::read(&journal).unwrap().len();
         store
-            .commit(vec![table.delete(b"a"), table.put_write(b"c", b"3".to_vec())])
+            .commit(vec![table.delete(b"a"), table.build_put(b"c", b"3".to_vec())])
             .wait_until_durable()
             .await
             .unwrap();
@@ -435,7 +435,7 @@ mod tests {
         let open = || PaymentStore::open(directory.path(), None).map(Option::unwrap);
         let store = open().unwrap();
         for day in 1..=3_u8 {
-            store.commit(vec![table.put_write(&[day], vec![day])]).wait_until_durable().await.unwrap();
+            store.commit(vec![table.build_put(&[day], vec![day])]).wait_until_durable().await.unwrap();
             store.expired_journal_end(0, now_ms() + i64::from(day) * 100_000_000).unwrap();
         }
         drop(store);

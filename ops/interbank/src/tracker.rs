@@ -42,12 +42,12 @@ impl WorkList {
     }
 
     /// Returns whether a payment is on any list. Only such a payment can have a timer.
-    pub(crate) fn is_on_any_list(payment: &PaymentRecord) -> bool {
+    pub(crate) fn is_on_any_work_list(payment: &PaymentRecord) -> bool {
         Self::ALL.iter().any(|(list, ..)| list.contains(payment))
     }
 }
 
-struct WatchedPayment {
+struct TrackedPayment {
     is_listed: [bool; WorkList::ALL.len()],
     sent_ms: i64,
     due_ms: Option<i64>,
@@ -58,7 +58,7 @@ struct WatchedPayment {
 /// See the module documentation.
 #[derive(Default)]
 pub(crate) struct PaymentTracker {
-    payments: BTreeMap<PaymentId, WatchedPayment>,
+    payments: BTreeMap<PaymentId, TrackedPayment>,
     timers: BTreeSet<(i64, PaymentId)>,
 }
 
@@ -70,11 +70,11 @@ impl PaymentTracker {
     /// Records a payment's lists and its next timer.
     pub(crate) fn update(&mut self, payment: &PaymentRecord, due_ms: Option<i64>) {
         self.set_timer(payment.id, None);
-        if WorkList::is_on_any_list(payment) {
+        if WorkList::is_on_any_work_list(payment) {
             let is_listed = WorkList::ALL.map(|(list, ..)| list.contains(payment));
             let is_stalled = payment.follow_up.stalled.is_some();
             let problem = is_stalled.then(|| self.payments.get_mut(&payment.id)?.problem.take()).flatten();
-            let watched = WatchedPayment { is_listed, sent_ms: payment.sent_ms, due_ms: None, problem };
+            let watched = TrackedPayment { is_listed, sent_ms: payment.sent_ms, due_ms: None, problem };
             self.payments.insert(payment.id, watched);
             self.set_timer(payment.id, due_ms);
         } else {
@@ -107,7 +107,7 @@ impl PaymentTracker {
     }
 
     /// Returns the payments on a list in the order of their ids, each with the time when it was sent.
-    pub(crate) fn payments_on_list(&self, list: WorkList) -> impl Iterator<Item = (PaymentId, i64)> {
+    pub(crate) fn payments_on_work_list(&self, list: WorkList) -> impl Iterator<Item = (PaymentId, i64)> {
         let listed = self.payments.iter().filter(move |(_, watched)| watched.is_listed[list as usize]);
         listed.map(|(id, watched)| (*id, watched.sent_ms))
     }

@@ -8,42 +8,42 @@ use fen_interbank::iso::{
     PaymentReturn, Reason, RecallOutcome, RecallRequest, RecallResolution, Rejection, Statement,
     StatementBalance, Status, StatusCode, StatusRequest, Transfer,
 };
-use fen_interbank::scheme::Profile;
+use fen_interbank::scheme::SchemeProfile;
 use jiff::civil::date;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub(crate) type Change = fn(&mut Transfer);
+pub(crate) type TransferMutation = fn(&mut Transfer);
 
-pub(crate) fn profile(name: &str) -> Profile {
-    Profile::load(name).expect("the built-in profile is valid")
+pub(crate) fn profile(name: &str) -> SchemeProfile {
+    SchemeProfile::load(name).expect("the built-in profile is valid")
 }
 
-fn some(text: &str) -> Option<String> {
+fn non_empty_string(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }
 
 /// Returns a transfer that has every optional field.
-pub(crate) fn transfer(profile: &Profile) -> Transfer {
+pub(crate) fn transfer(profile: &SchemeProfile) -> Transfer {
     let banks =
         if profile.name == "fednow" { ["011000015", "021000021"] } else { ["FENBDEFFXXX", "BNPAFRPP"] };
     Transfer {
-        instruction_id: some("instruction-1"),
+        instruction_id: non_empty_string("instruction-1"),
         end_to_end_id: "invoice <7> & \"8\"".to_owned(),
         transaction_id: "T".repeat(35),
-        uetr: some("8a562c67-ca16-48ba-b074-65581be6f011"),
+        uetr: non_empty_string("8a562c67-ca16-48ba-b074-65581be6f011"),
         amount: Money { minor: 123_405, currency: profile.currency.clone() },
         settlement_date: Some(date(2026, 3, 2)),
         accepted: "2026-03-02T09:00:00.125Z".parse().ok(),
         debtor: Party {
-            name: some("Zoë Müller 王"),
+            name: non_empty_string("Zoë Müller 王"),
             account: Some(Account::parse("de89 3704 0044 0532 0130 00")),
             agent: profile.agent_from_id(banks[0]),
-            country: some("DE"),
+            country: non_empty_string("DE"),
             address: vec!["Hauptstraße 1".to_owned(), "Berlin".to_owned()],
         },
         creditor: Party {
-            name: some("Jean Dupont"),
+            name: non_empty_string("Jean Dupont"),
             account: Some(Account::parse(if profile.name == "fednow" {
                 "4711"
             } else {
@@ -52,13 +52,13 @@ pub(crate) fn transfer(profile: &Profile) -> Transfer {
             agent: profile.agent_from_id(banks[1]),
             ..Party::default()
         },
-        purpose: some("LOAN"),
-        remittance: some("first line\r\nsecond line"),
-        creditor_reference: some("RF18539007547034"),
+        purpose: non_empty_string("LOAN"),
+        remittance: non_empty_string("first line\r\nsecond line"),
+        creditor_reference: non_empty_string("RF18539007547034"),
     }
 }
 
-fn message(profile: &Profile, body: IsoMessageBody) -> Message {
+fn message(profile: &SchemeProfile, body: IsoMessageBody) -> Message {
     let Transfer { debtor, creditor, accepted, .. } = transfer(profile);
     let created = accepted.expect("the example has a timestamp");
     Message { id: "message-1".to_owned(), created, from: debtor.agent, to: creditor.agent, body }
@@ -70,10 +70,10 @@ fn statement(transfer: &Transfer) -> Statement {
         is_credit: false,
         is_booked: true,
         booking_date: transfer.settlement_date,
-        message_id: some("message-0"),
-        message_name: some("pacs.008.001.08"),
-        end_to_end_id: some("invoice"),
-        transaction_id: some("transaction"),
+        message_id: non_empty_string("message-0"),
+        message_name: non_empty_string("pacs.008.001.08"),
+        end_to_end_id: non_empty_string("invoice"),
+        transaction_id: non_empty_string("transaction"),
     };
     let pending = Entry { amount: transfer.amount.clone(), is_credit: true, ..Entry::default() };
     let balance = |is_credit| {
@@ -84,7 +84,7 @@ fn statement(transfer: &Transfer) -> Statement {
 }
 
 /// Returns a message of each type, with full and with minimal content.
-fn examples(profile: &Profile) -> Vec<Message> {
+fn examples(profile: &SchemeProfile) -> Vec<Message> {
     let transfer = transfer(profile);
     let (id, amount, settlement_date) =
         ("id-1".to_owned(), transfer.amount.clone(), transfer.settlement_date);
@@ -122,7 +122,7 @@ fn examples(profile: &Profile) -> Vec<Message> {
         let rejection = Status { code: StatusCode::Rejected, reason: Some(reason.clone()), ..status.clone() };
         let resolution = |outcome| RecallResolution {
             id: id.clone(),
-            recall_id: some("recall-1"),
+            recall_id: non_empty_string("recall-1"),
             original: original.clone(),
             outcome,
             reason: Some(reason.clone()),
@@ -155,7 +155,7 @@ fn examples(profile: &Profile) -> Vec<Message> {
     bodies.into_iter().map(|body| message(profile, body)).collect()
 }
 
-fn xml(profile: &Profile, message: &Message) -> String {
+fn xml(profile: &SchemeProfile, message: &Message) -> String {
     String::from_utf8(profile.write(message).expect("the example is valid")).expect("the output is UTF-8")
 }
 
@@ -295,7 +295,7 @@ fn invalid_messages_are_rejected_with_their_id() {
 }
 
 #[test]
-fn every_damaged_message_can_be_answered() {
+fn every_corrupt_message_can_be_answered_with_a_rejection() {
     let valid = transfer_xml().trim_end().as_bytes().to_vec();
     let profiles = ["sepa-instant", "fednow"].map(profile);
     for at in (0..valid.len()).step_by(3) {
@@ -325,10 +325,10 @@ fn every_damaged_message_can_be_answered() {
 #[test]
 fn values_that_the_schema_forbids_are_not_written() {
     let sepa = profile("sepa-instant");
-    let changes: [(Change, &str); 5] = [
+    let changes: [(TransferMutation, &str); 5] = [
         (|transfer| transfer.end_to_end_id.clear(), "EndToEndId"),
-        (|transfer| transfer.debtor.name = some("a\u{0}b"), "Nm"),
-        (|transfer| transfer.remittance = some(&"é".repeat(141)), "Ustrd"),
+        (|transfer| transfer.debtor.name = non_empty_string("a\u{0}b"), "Nm"),
+        (|transfer| transfer.remittance = non_empty_string(&"é".repeat(141)), "Ustrd"),
         (|transfer| transfer.creditor.agent = Agent::Bic("bank".to_owned()), "BICFI"),
         (|transfer| transfer.amount.minor = u128::MAX, "TtlIntrBkSttlmAmt"),
     ];
@@ -378,6 +378,6 @@ fn batch_entry_is_split_only_if_it_adds_up() {
         let entries = notifications.remove(0).entries.into_iter();
         entries.map(|entry| (entry.transaction_id, entry.amount.minor, entry.is_credit)).collect::<Vec<_>>()
     };
-    assert_eq!(entries("3"), [(some("a"), 500, true), (some("b"), 200, false)]);
+    assert_eq!(entries("3"), [(non_empty_string("a"), 500, true), (non_empty_string("b"), 200, false)]);
     assert_eq!(entries("7"), [(None, 700, true)]);
 }

@@ -12,8 +12,8 @@
 //! journal.
 
 use fen_interbank::machine::{
-    CreditTarget, PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, PaymentState, PhaseMessage,
-    next_state,
+    CreditTarget, MessageOnPhaseEntry, PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting,
+    PaymentState, next_state,
 };
 use stateright::{Checker, Model, Property};
 
@@ -31,7 +31,7 @@ enum Reservation {
 
 /// Balances are in units of the payment's amount.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
-struct Books {
+struct PaymentModelLedger {
     reservation: Reservation,
     cover: Reservation,
     /// The result of each transfer id that was used.
@@ -43,7 +43,7 @@ struct Books {
     loan: i8,
 }
 
-impl Books {
+impl PaymentModelLedger {
     /// Executes a posting. `direction` is 1 for an incoming payment and -1 for an outgoing one.
     fn execute(&mut self, posting: PaymentPosting, direction: i8, is_rejected: bool) -> PaymentEvent {
         let id = if posting == PaymentPosting::Book { PaymentPosting::PostCover } else { posting };
@@ -72,17 +72,17 @@ impl Books {
             PaymentPosting::Post | PaymentPosting::PostCover => return PaymentEvent::Refused,
             PaymentPosting::Void => return void(&mut self.reservation),
             PaymentPosting::VoidCover => return void(&mut self.cover),
-            PaymentPosting::Book => shift(&mut self.in_doubt, &mut self.settlement),
-            PaymentPosting::Collect(_) => shift(&mut self.customer, &mut self.in_doubt),
-            PaymentPosting::Suspend => shift(&mut self.settlement, &mut self.suspense),
-            PaymentPosting::Assign(_) => shift(&mut self.suspense, &mut self.customer),
-            PaymentPosting::Repay => shift(&mut self.customer, &mut self.loan),
+            PaymentPosting::Book => move_one_unit(&mut self.in_doubt, &mut self.settlement),
+            PaymentPosting::Collect(_) => move_one_unit(&mut self.customer, &mut self.in_doubt),
+            PaymentPosting::Suspend => move_one_unit(&mut self.settlement, &mut self.suspense),
+            PaymentPosting::Assign(_) => move_one_unit(&mut self.suspense, &mut self.customer),
+            PaymentPosting::Repay => move_one_unit(&mut self.customer, &mut self.loan),
         }
         PaymentEvent::Done
     }
 }
 
-fn shift(from: &mut i8, to: &mut i8) {
+fn move_one_unit(from: &mut i8, to: &mut i8) {
     *from -= 1;
     *to += 1;
 }
@@ -101,17 +101,17 @@ fn can_be_rejected(posting: PaymentPosting) -> bool {
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-struct World {
+struct ModelState {
     payment: PaymentState,
-    books: Books,
+    books: PaymentModelLedger,
     /// The last message that the bank sent.
-    sent: Option<PhaseMessage>,
+    sent: Option<MessageOnPhaseEntry>,
     has_settled: bool,
     has_rejected: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
-enum Move {
+enum ModelAction {
     Post { is_rejected: bool, crashes: bool },
     Apply(PaymentEvent),
     Settle,
@@ -122,58 +122,60 @@ enum Move {
 type Transition = fn(PaymentState, PaymentEvent) -> Option<PaymentState>;
 
 #[derive(Clone, Copy)]
-struct LifeCycle {
+struct PaymentLifeCycleModel {
     first: PaymentState,
-    is_house_faulty: bool,
+    is_clearing_house_faulty: bool,
     step: Transition,
 }
 
-impl LifeCycle {
+impl PaymentLifeCycleModel {
     fn direction(&self) -> i8 {
         if self.first == PaymentState::initial_outgoing() { -1 } else { 1 }
     }
 
-    fn house_knows(&self, world: &World) -> bool {
+    fn clearing_house_knows_payment(&self, world: &ModelState) -> bool {
         self.direction() > 0 || world.sent.is_some()
     }
 
-    fn apply(&self, world: &mut World, event: PaymentEvent) {
+    fn apply(&self, world: &mut ModelState, event: PaymentEvent) {
         if let Some(next) = (self.step)(world.payment, event) {
             world.payment = next;
             world.sent = next.message_to_send().or(world.sent);
         }
     }
 
-    fn make(&self, world: &mut World, action: Move) {
+    fn apply_action(&self, world: &mut ModelState, action: ModelAction) {
         match action {
-            Move::Post { is_rejected, crashes } => {
+            ModelAction::Post { is_rejected, crashes } => {
                 let Some(PaymentAction::Post(posting)) = world.payment.pending_action() else { return };
                 let result = world.books.execute(posting, self.direction(), is_rejected);
                 if !crashes {
                     self.apply(world, result);
                 }
             }
-            Move::Apply(event) => self.apply(world, event),
-            Move::Settle => world.has_settled = true,
-            Move::Reject => world.has_rejected = true,
-            Move::OperatorVoids => world.books.reservation = Reservation::Voided,
+            ModelAction::Apply(event) => self.apply(world, event),
+            ModelAction::Settle => world.has_settled = true,
+            ModelAction::Reject => world.has_rejected = true,
+            ModelAction::OperatorVoids => world.books.reservation = Reservation::Voided,
         }
     }
 
     /// Continues without faults. The clearing house rejects what it has not decided, and repeats its result.
-    fn ends_in_agreement(&self, mut world: World) -> bool {
+    fn converges_with_clearing_house(&self, mut world: ModelState) -> bool {
         for _ in 0..30 {
             let action = match world.payment.pending_action() {
-                Some(PaymentAction::Post(_)) => Move::Post { is_rejected: false, crashes: false },
-                Some(PaymentAction::Screen) => Move::Apply(PaymentEvent::Done),
+                Some(PaymentAction::Post(_)) => ModelAction::Post { is_rejected: false, crashes: false },
+                Some(PaymentAction::Screen) => ModelAction::Apply(PaymentEvent::Done),
                 None if matches!(world.payment.phase, PaymentPhase::Held | PaymentPhase::Owed) => {
-                    Move::Apply(PaymentEvent::Retry)
+                    ModelAction::Apply(PaymentEvent::Retry)
                 }
-                None if world.has_settled => Move::Apply(PaymentEvent::Settled),
-                None if self.house_knows(&world) => Move::Apply(PaymentEvent::Rejected),
+                None if world.has_settled => ModelAction::Apply(PaymentEvent::Settled),
+                None if self.clearing_house_knows_payment(&world) => {
+                    ModelAction::Apply(PaymentEvent::Rejected)
+                }
                 None => break,
             };
-            self.make(&mut world, action);
+            self.apply_action(&mut world, action);
         }
         let (books, moved) = (&world.books, if world.has_settled { self.direction() } else { 0 });
         world.payment.is_final()
@@ -186,77 +188,90 @@ impl LifeCycle {
     }
 }
 
-impl Model for LifeCycle {
-    type State = World;
-    type Action = Move;
+impl Model for PaymentLifeCycleModel {
+    type State = ModelState;
+    type Action = ModelAction;
 
-    fn init_states(&self) -> Vec<World> {
-        let (payment, books) = (self.first, Books::default());
-        vec![World { payment, books, sent: None, has_settled: payment.is_presettled, has_rejected: false }]
+    fn init_states(&self) -> Vec<ModelState> {
+        let (payment, books) = (self.first, PaymentModelLedger::default());
+        vec![ModelState {
+            payment,
+            books,
+            sent: None,
+            has_settled: payment.is_presettled,
+            has_rejected: false,
+        }]
     }
 
-    fn actions(&self, world: &World, actions: &mut Vec<Move>) {
+    fn actions(&self, world: &ModelState, actions: &mut Vec<ModelAction>) {
         use PaymentEvent as E;
         match world.payment.pending_action() {
             Some(PaymentAction::Post(posting)) => {
                 for crashes in [false, true] {
-                    actions.push(Move::Post { is_rejected: false, crashes });
+                    actions.push(ModelAction::Post { is_rejected: false, crashes });
                     actions.extend(
-                        can_be_rejected(posting).then_some(Move::Post { is_rejected: true, crashes }),
+                        can_be_rejected(posting).then_some(ModelAction::Post { is_rejected: true, crashes }),
                     );
                 }
             }
-            Some(PaymentAction::Screen) => actions.extend([E::Done, E::Hold, E::Refused].map(Move::Apply)),
+            Some(PaymentAction::Screen) => {
+                actions.extend([E::Done, E::Hold, E::Refused].map(ModelAction::Apply))
+            }
             None => {
                 let assignments = [E::Assign(CreditTarget::Account), E::Assign(CreditTarget::Loan)];
-                actions.extend([E::Timeout, E::RestoreDue, E::Retry, E::Refused].map(Move::Apply));
-                actions.extend(assignments.map(Move::Apply));
-                actions.extend(world.has_settled.then_some(Move::Apply(E::Settled)));
+                actions.extend([E::Timeout, E::RestoreDue, E::Retry, E::Refused].map(ModelAction::Apply));
+                actions.extend(assignments.map(ModelAction::Apply));
+                actions.extend(world.has_settled.then_some(ModelAction::Apply(E::Settled)));
                 // After a faulty clearing house has settled, its earlier rejection can still arrive.
-                actions.extend(world.has_rejected.then_some(Move::Apply(E::Rejected)));
+                actions.extend(world.has_rejected.then_some(ModelAction::Apply(E::Rejected)));
             }
         }
-        if self.house_knows(world) && !world.has_settled {
-            let is_agreed = matches!(world.sent, Some(PhaseMessage::Payment | PhaseMessage::Acceptance));
-            actions
-                .extend((self.is_house_faulty || (is_agreed && !world.has_rejected)).then_some(Move::Settle));
-            actions.push(Move::Reject);
+        if self.clearing_house_knows_payment(world) && !world.has_settled {
+            let is_agreed =
+                matches!(world.sent, Some(MessageOnPhaseEntry::Payment | MessageOnPhaseEntry::Acceptance));
+            actions.extend(
+                (self.is_clearing_house_faulty || (is_agreed && !world.has_rejected))
+                    .then_some(ModelAction::Settle),
+            );
+            actions.push(ModelAction::Reject);
         }
-        actions.extend((world.books.reservation == Reservation::Open).then_some(Move::OperatorVoids));
+        actions.extend((world.books.reservation == Reservation::Open).then_some(ModelAction::OperatorVoids));
     }
 
-    fn next_state(&self, world: &World, action: Move) -> Option<World> {
+    fn next_state(&self, world: &ModelState, action: ModelAction) -> Option<ModelState> {
         let mut next = world.clone();
-        self.make(&mut next, action);
+        self.apply_action(&mut next, action);
         (next != *world).then_some(next)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("at most once", |_, World { books, .. }: &World| {
+            Property::always("at most once", |_, ModelState { books, .. }: &ModelState| {
                 let balances = [books.customer, books.settlement, books.in_doubt, books.suspense, books.loan];
                 balances.iter().all(|balance| balance.abs() <= 1) && books.suspense >= 0
             }),
-            Property::always("money moves only after settlement", |_, world: &World| {
+            Property::always("money moves only after settlement", |_, world: &ModelState| {
                 world.has_settled || (world.books.settlement == 0 && world.books.customer == 0)
             }),
-            Property::always("only the clearing house ends doubt", |_, world: &World| {
-                let is_promised =
-                    matches!(world.sent, Some(PhaseMessage::Payment | PhaseMessage::Acceptance));
+            Property::always("only the clearing house ends doubt", |_, world: &ModelState| {
+                let is_promised = matches!(
+                    world.sent,
+                    Some(MessageOnPhaseEntry::Payment | MessageOnPhaseEntry::Acceptance)
+                );
                 !(is_promised && world.payment.is_rejected()) || world.has_rejected
             }),
-            Property::always("the payer is not charged while reserved", |_, world: &World| {
+            Property::always("the payer is not charged while reserved", |_, world: &ModelState| {
                 world.books.customer == 0 || world.books.reservation != Reservation::Open
             }),
-            Property::always("a restored payer has their money", |_, world: &World| {
+            Property::always("a restored payer has their money", |_, world: &ModelState| {
                 world.payment.phase != PaymentPhase::Restored
                     || (world.books.reservation == Reservation::Voided
                         && world.books.cover == Reservation::Open)
             }),
-            Property::always("ends in agreement", |model: &Self, world: &World| {
-                model.ends_in_agreement(world.clone())
+            Property::always("ends in agreement", |model: &Self, world: &ModelState| {
+                model.converges_with_clearing_house(world.clone())
             }),
-            Property::sometimes("settles", |_, world: &World| world.payment.is_posted_to_settlement()),
+            Property::sometimes("settles", |_, world: &ModelState| world.payment.is_posted_to_settlement()),
         ]
     }
 }
@@ -269,9 +284,15 @@ fn every_payment_ends_in_agreement_with_the_clearing_house() {
             .extend([false, true].map(|is_presettled| PaymentState::initial_incoming(target, is_presettled)));
     }
     for first in firsts {
-        for is_house_faulty in [false, true] {
-            let checker = LifeCycle { first, is_house_faulty, step: next_state }.checker().spawn_bfs().join();
-            println!("{first:?}, faulty house: {is_house_faulty}, states: {}", checker.unique_state_count());
+        for is_clearing_house_faulty in [false, true] {
+            let checker = PaymentLifeCycleModel { first, is_clearing_house_faulty, step: next_state }
+                .checker()
+                .spawn_bfs()
+                .join();
+            println!(
+                "{first:?}, faulty house: {is_clearing_house_faulty}, states: {}",
+                checker.unique_state_count()
+            );
             checker.assert_properties();
         }
     }
@@ -280,7 +301,7 @@ fn every_payment_ends_in_agreement_with_the_clearing_house() {
 #[test]
 fn checker_finds_each_mutation() {
     use {PaymentEvent as E, PaymentPhase as P};
-    fn mutated(state: PaymentState, event: E, rule: (P, E, P)) -> Option<PaymentState> {
+    fn next_state_with_mutation(state: PaymentState, event: E, rule: (P, E, P)) -> Option<PaymentState> {
         if (state.phase, event) == (rule.0, rule.1) {
             Some(state.with_phase(rule.2))
         } else {
@@ -292,20 +313,35 @@ fn checker_finds_each_mutation() {
     let mutations: [(PaymentState, Transition, &str); 5] = [
         (
             outgoing,
-            |s, e| mutated(s, e, (P::InDoubt, E::RestoreDue, P::Voiding)),
+            |s, e| next_state_with_mutation(s, e, (P::InDoubt, E::RestoreDue, P::Voiding)),
             "only the clearing house ends doubt",
         ),
-        (outgoing, |s, e| mutated(s, e, (P::PostingCover, E::Done, P::Settled)), "ends in agreement"),
-        (outgoing, |s, e| mutated(s, e, (P::Settled, E::Settled, P::Booking)), "at most once"),
+        (
+            outgoing,
+            |s, e| next_state_with_mutation(s, e, (P::PostingCover, E::Done, P::Settled)),
+            "ends in agreement",
+        ),
+        (
+            outgoing,
+            |s, e| next_state_with_mutation(s, e, (P::Settled, E::Settled, P::Booking)),
+            "at most once",
+        ),
         (
             incoming,
-            |s, e| mutated(s, e, (P::Accepted, E::Timeout, P::Crediting)),
+            |s, e| next_state_with_mutation(s, e, (P::Accepted, E::Timeout, P::Crediting)),
             "money moves only after settlement",
         ),
-        (incoming, |s, e| mutated(s, e, (P::Credited, E::Settled, P::Suspending)), "at most once"),
+        (
+            incoming,
+            |s, e| next_state_with_mutation(s, e, (P::Credited, E::Settled, P::Suspending)),
+            "at most once",
+        ),
     ];
     for (index, (first, step, violated)) in mutations.into_iter().enumerate() {
-        let checker = LifeCycle { first, is_house_faulty: false, step }.checker().spawn_bfs().join();
+        let checker = PaymentLifeCycleModel { first, is_clearing_house_faulty: false, step }
+            .checker()
+            .spawn_bfs()
+            .join();
         assert!(checker.discovery(violated).is_some(), "mutation {index} must violate '{violated}'");
     }
 }

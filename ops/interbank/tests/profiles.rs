@@ -1,18 +1,18 @@
 //! Scheme profiles: loading, transfer checks, cycles and deadlines.
 
-use crate::messages::{Change, profile, transfer};
+use crate::messages::{TransferMutation, profile, transfer};
 use fen_interbank::iso::{Account, Kind, StatusCode};
-use fen_interbank::scheme::{Outcome, Profile};
+use fen_interbank::scheme::{Outcome, SchemeProfile};
 use jiff::civil::date;
 use std::time::Duration;
 
 #[test]
 fn profile_file_overrides_a_built_in_profile() {
     let text = "extends = 'fednow'\namount_max = '500'\n[clock]\nanswer_within_ms = 1000";
-    let profile = Profile::parse(text).unwrap();
+    let profile = SchemeProfile::parse(text).unwrap();
     assert_eq!(profile.amount_max, Some(50_000));
     assert_eq!(profile.clock.incoming_payment_age_max(), Some(Duration::from_secs(1)));
-    assert_eq!(profile.clock.status_request_after(), Duration::from_secs(25));
+    assert_eq!(profile.clock.first_status_request_delay(), Duration::from_secs(25));
     assert_eq!(profile.message_name(Kind::Return), "pacs.004.001.10");
 }
 
@@ -31,7 +31,8 @@ fn invalid_profiles_are_rejected() {
         ("cycles.cut_offs = []", "cut_offs"),
         ("recall.within = '3 weeks'", "3 weeks"),
     ] {
-        let error = Profile::parse(&format!("extends = 'sepa-instant'\n{text}")).unwrap_err().to_string();
+        let error =
+            SchemeProfile::parse(&format!("extends = 'sepa-instant'\n{text}")).unwrap_err().to_string();
         assert!(error.contains(expected), "{text}: {error}");
     }
 }
@@ -41,7 +42,7 @@ fn transfers_are_checked_against_the_scheme() {
     for profile in ["sepa-instant", "fednow", "batch"].map(profile) {
         assert_eq!(profile.check_transfer(&transfer(&profile)), Ok(()));
     }
-    let changes: [(Change, &str); 6] = [
+    let changes: [(TransferMutation, &str); 6] = [
         (|transfer| transfer.amount.currency = "USD".to_owned(), "AM03"),
         (|transfer| transfer.amount.minor = 0, "AM01"),
         (|transfer| transfer.amount.minor = 100_000_000_000, "AM02"),
@@ -92,5 +93,5 @@ fn recall_deadlines_depend_on_the_reason() {
     assert_eq!(sepa.recall_deadline(date(2026, 12, 18), "DUPL"), Some(date(2027, 1, 5)));
     assert_eq!(sepa.recall_deadline(date(2026, 1, 31), "FRAD"), Some(date(2027, 2, 28)));
     assert_eq!(profile("fednow").recall_deadline(date(2026, 1, 31), "FRAD"), None);
-    assert_eq!(profile("fednow").recall_answer_deadline(date(2026, 3, 6)), date(2026, 3, 9));
+    assert_eq!(profile("fednow").recall_response_deadline(date(2026, 3, 6)), date(2026, 3, 9));
 }

@@ -1,7 +1,7 @@
 //! Rows for loans, instalments, deposits and customers: the same columns as `fen export` writes, with
 //! database types.
 
-use crate::table::{ParquetGroup, ParquetRow};
+use crate::table::{ParquetRow, RowGroupColumnWriter};
 use fen_export::ExportError;
 use fen_export::holders::{CUSTOMER_COLUMNS, DEPOSIT_COLUMNS};
 use fen_export::lending::{ColumnKind, INSTALMENT_COLUMNS, LOAN_COLUMNS, TableCell, cell_kinds};
@@ -26,7 +26,7 @@ fn row_label_and_amounts(cells: &[TableCell]) -> (String, Vec<u128>) {
 
 /// Writes all columns. Their types are the same in every row.
 fn write_columns<R>(
-    group: &mut ParquetGroup<'_, R>,
+    group: &mut RowGroupColumnWriter<'_, R>,
     cells: impl Fn(&R) -> &[TableCell],
 ) -> Result<(), ExportError> {
     let column_kinds: Vec<ColumnKind> =
@@ -96,7 +96,7 @@ impl ParquetRow for LoanRow {
         row_label_and_amounts(&self.0)
     }
 
-    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
+    fn write_columns(group: &mut RowGroupColumnWriter<'_, Self>) -> Result<(), ExportError> {
         write_columns(group, |row| &row.0)
     }
 }
@@ -128,7 +128,7 @@ impl ParquetRow for InstalmentRow {
         row_label_and_amounts(&self.0)
     }
 
-    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
+    fn write_columns(group: &mut RowGroupColumnWriter<'_, Self>) -> Result<(), ExportError> {
         write_columns(group, |row| &row.0)
     }
 }
@@ -160,7 +160,7 @@ impl ParquetRow for DepositRow {
         row_label_and_amounts(&self.0)
     }
 
-    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
+    fn write_columns(group: &mut RowGroupColumnWriter<'_, Self>) -> Result<(), ExportError> {
         write_columns(group, |row| &row.0)
     }
 }
@@ -190,7 +190,7 @@ impl ParquetRow for CustomerRow {
         row_label_and_amounts(&self.0)
     }
 
-    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
+    fn write_columns(group: &mut RowGroupColumnWriter<'_, Self>) -> Result<(), ExportError> {
         write_columns(group, |row| &row.0)
     }
 }

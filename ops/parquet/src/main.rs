@@ -11,10 +11,10 @@ mod rows;
 mod table;
 
 use clap::Parser;
-use fen_export::{ExportError, ExportKind, Selection, WrittenRecords};
+use fen_export::{ExportError, ExportKind, ExportSelection, ExportSummary};
 use fen_ledger::Account;
 use lending::{CustomerRow, DepositRow, InstalmentRow, LoanRow};
-use rows::PostedRow;
+use rows::JournalRecordRow;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use table::ParquetTable;
@@ -40,7 +40,7 @@ is written) or an amount has more than 38 digits; 2 usage error; 3 cannot open o
 )]
 struct Arguments {
     #[command(flatten)]
-    selection: Selection,
+    selection: ExportSelection,
     /// Transfers (with posts, voids and expiries of reservations), accounts, loans, instalments, deposits, or customers.
     #[arg(long, value_enum, default_value_t = ExportKind::Transfers)]
     what: ExportKind,
@@ -63,11 +63,11 @@ fn main() -> ExitCode {
     }
 }
 
-fn write(arguments: &Arguments) -> Result<WrittenRecords, ExportError> {
+fn write(arguments: &Arguments) -> Result<ExportSummary, ExportError> {
     match arguments.what {
         ExportKind::Transfers => {
             let mut table = ParquetTable::create(&arguments.out)?;
-            let mut push_row = |shard, line: &_| table.push(PostedRow { shard, line: *line });
+            let mut push_row = |shard, line: &_| table.push(JournalRecordRow { shard, line: *line });
             let written = arguments.selection.for_each_record(&mut push_row)?;
             table.finish(written)
         }

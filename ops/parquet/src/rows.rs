@@ -1,17 +1,17 @@
 //! Parquet rows for transfers and accounts: the same columns as `fen export`, with database types.
 
-use crate::table::{ParquetGroup, ParquetRow};
+use crate::table::{ParquetRow, RowGroupColumnWriter};
 use fen_export::{ACCOUNT_COLUMNS, ExportError, TRANSFER_COLUMNS, record_kind_name, to_calendar_day};
 use fen_ledger::Account;
 use fen_ledger::export::ExportLine;
 
 /// A journal record and the shard that posted it.
-pub(crate) struct PostedRow {
+pub(crate) struct JournalRecordRow {
     pub(crate) shard: u32,
     pub(crate) line: ExportLine,
 }
 
-impl ParquetRow for PostedRow {
+impl ParquetRow for JournalRecordRow {
     const SCHEMA: &'static str = "message transfers {
         REQUIRED INT64 number (INTEGER(64, false));
         REQUIRED BYTE_ARRAY id (STRING);
@@ -38,7 +38,7 @@ impl ParquetRow for PostedRow {
         (format!("transfer {}", self.line.record.id), vec![self.line.record.amount.get()])
     }
 
-    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
+    fn write_columns(group: &mut RowGroupColumnWriter<'_, Self>) -> Result<(), ExportError> {
         group.u64_column(|row| row.line.number.get())?;
         group.string_column(|row| row.line.record.id.to_string())?;
         group.string_column(|row| record_kind_name(&row.line).to_owned())?;
@@ -82,7 +82,7 @@ impl ParquetRow for Account {
         (format!("account {}", self.id), amounts.map(fen_ledger::Amount::get).to_vec())
     }
 
-    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
+    fn write_columns(group: &mut RowGroupColumnWriter<'_, Self>) -> Result<(), ExportError> {
         group.string_column(|account| account.id.to_string())?;
         group.u32_column(|account| account.ledger.get())?;
         group.u32_column(|account| u32::from(account.code.get()))?;

@@ -1,9 +1,9 @@
 //! Writes a Parquet file with one row type, in row groups that are each written column by column.
 //!
-//! **Invariants.** The file gets its final name only when it is complete. At most [`GROUP_ROWS`] rows are
+//! **Invariants.** The file gets its final name only when it is complete. At most [`ROWS_PER_ROW_GROUP`] rows are
 //! held in memory.
 
-use fen_export::{ExportError, WrittenRecords, file_error, temp_path};
+use fen_export::{ExportError, ExportSummary, file_error, temp_path};
 use parquet::basic::Compression;
 use parquet::data_type::{
     ByteArray, ByteArrayType, DataType, FixedLenByteArray, FixedLenByteArrayType, Int32Type, Int64Type,
@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Number of rows per row group. They are buffered in memory until the group is written.
-const GROUP_ROWS: usize = 131_072;
+const ROWS_PER_ROW_GROUP: usize = 131_072;
 /// The largest amount that DECIMAL(38, 0) holds.
 const AMOUNT_MAX: u128 = 10u128.pow(38) - 1;
 
@@ -31,7 +31,7 @@ pub(crate) trait ParquetRow: Sized {
     fn amounts(&self) -> (String, Vec<u128>);
 
     /// Writes all columns of a row group in order.
-    fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError>;
+    fn write_columns(group: &mut RowGroupColumnWriter<'_, Self>) -> Result<(), ExportError>;
 }
 
 /// A Parquet file being written.
@@ -58,7 +58,7 @@ impl<R: ParquetRow> ParquetTable<R> {
         let properties = WriterProperties::builder().set_compression(Compression::SNAPPY).build();
         let writer = SerializedFileWriter::new(file, Arc::new(schema), Arc::new(properties))
             .map_err(|error| to_error(&error))?;
-        let rows = Vec::with_capacity(GROUP_ROWS);
+        let rows = Vec::with_capacity(ROWS_PER_ROW_GROUP);
         Ok(Self { path: path.to_owned(), temp_path, file: sync_handle, writer, rows })
     }
 
@@ -70,22 +70,22 @@ impl<R: ParquetRow> ParquetTable<R> {
             return Err(ExportError::Value(message));
         }
         self.rows.push(row);
-        if self.rows.len() == GROUP_ROWS { self.write_group() } else { Ok(()) }
+        if self.rows.len() == ROWS_PER_ROW_GROUP { self.write_row_group() } else { Ok(()) }
     }
 
-    fn write_group(&mut self) -> Result<(), ExportError> {
-        let rows = std::mem::replace(&mut self.rows, Vec::with_capacity(GROUP_ROWS));
+    fn write_row_group(&mut self) -> Result<(), ExportError> {
+        let rows = std::mem::replace(&mut self.rows, Vec::with_capacity(ROWS_PER_ROW_GROUP));
         let writer = self.writer.next_row_group().map_err(|error| file_error(&self.temp_path, &error))?;
-        let mut group = ParquetGroup { writer, rows: &rows, temp_path: &self.temp_path };
+        let mut group = RowGroupColumnWriter { writer, rows: &rows, temp_path: &self.temp_path };
         R::write_columns(&mut group)?;
         group.writer.close().map_err(|error| file_error(&self.temp_path, &error))?;
         Ok(())
     }
 
     /// Completes the file, syncs it to disk and renames it to its final name.
-    pub(crate) fn finish(mut self, written: WrittenRecords) -> Result<WrittenRecords, ExportError> {
+    pub(crate) fn finish(mut self, written: ExportSummary) -> Result<ExportSummary, ExportError> {
         if !self.rows.is_empty() {
-            self.write_group()?;
+            self.write_row_group()?;
         }
         self.writer.close().map_err(|error| file_error(&self.temp_path, &error))?;
         self.file.sync_all().map_err(|error| file_error(&self.temp_path, &error))?;
@@ -95,13 +95,13 @@ impl<R: ParquetRow> ParquetTable<R> {
 }
 
 /// Writes the columns of one row group in sequence.
-pub(crate) struct ParquetGroup<'a, R> {
+pub(crate) struct RowGroupColumnWriter<'a, R> {
     writer: SerializedRowGroupWriter<'a, File>,
     rows: &'a [R],
     temp_path: &'a Path,
 }
 
-impl<'a, R> ParquetGroup<'a, R> {
+impl<'a, R> RowGroupColumnWriter<'a, R> {
     /// Returns the first row. A row group is never empty.
     pub(crate) fn first_row(&self) -> Option<&'a R> {
         self.rows.first()

@@ -14,14 +14,14 @@ use std::path::PathBuf;
 docs/events.md describes the configuration; ops/examples/relay.toml is an example.")]
 pub(crate) struct RelayArguments {
     #[command(subcommand)]
-    pub(crate) task: Option<Task>,
+    pub(crate) task: Option<RelaySubcommand>,
     /// The configuration.
     #[arg(long, global = true, value_name = "FILE", default_value = "/etc/fen/relay.toml")]
     pub(crate) config: PathBuf,
 }
 
 #[derive(Subcommand, Debug)]
-pub(crate) enum Task {
+pub(crate) enum RelaySubcommand {
     Status(StatusArguments),
     Replay(ReplayArguments),
 }

@@ -21,7 +21,7 @@ pub(crate) async fn connect(config: &RelayConfig) -> Result<(Client, String), Re
     let security = config
         .certificates
         .as_deref()
-        .map(|dir| ClientSecurity::load(dir, fen_net::NODES_NAME, token.is_some()));
+        .map(|dir| ClientSecurity::load(dir, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
     let security =
         security.transpose().map_err(|error| RelayError::usage(format!("certificates: {error}")))?;
     let options = ClientOptions { patience: REQUEST_TIMEOUT, attempt: REQUEST_TIMEOUT, security };

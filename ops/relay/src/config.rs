@@ -18,8 +18,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 /// Maximum number of in-flight requests to one endpoint.
-const PARALLEL_MAX: usize = 256;
-const TRIES_MAX: u32 = 1_000;
+const CONCURRENT_REQUESTS_MAX: usize = 256;
+const DELIVERY_ATTEMPTS_MAX: u32 = 1_000;
 
 /// The complete configuration.
 #[derive(Deserialize, Debug)]
@@ -251,11 +251,11 @@ impl WebhookConfig {
             Some("http") => return Err(SettingError::PlaintextUrl),
             _ => return Err(SettingError::UrlScheme),
         }
-        if !(1..=PARALLEL_MAX).contains(&self.parallel) {
-            return Err(SettingError::Parallel { max: PARALLEL_MAX });
+        if !(1..=CONCURRENT_REQUESTS_MAX).contains(&self.parallel) {
+            return Err(SettingError::Parallel { max: CONCURRENT_REQUESTS_MAX });
         }
-        if !(1..=TRIES_MAX).contains(&self.tries) {
-            return Err(SettingError::Tries { max: TRIES_MAX });
+        if !(1..=DELIVERY_ATTEMPTS_MAX).contains(&self.tries) {
+            return Err(SettingError::Tries { max: DELIVERY_ATTEMPTS_MAX });
         }
         if self.pause_seconds_max == 0 || self.answer_seconds_max == 0 {
             return Err(SettingError::ZeroDuration);

@@ -14,11 +14,11 @@ use std::borrow::Cow;
 
 /// Command fields that contain user-written text or personal names. `encoded` holds the raw command, and
 /// therefore all of them.
-const PERSONAL_FIELDS: [&str; 6] = ["by", "encoded", "initiator", "message_id", "name", "who"];
+const PERSONAL_DATA_FIELDS: [&str; 6] = ["by", "encoded", "initiator", "message_id", "name", "who"];
 /// Commands that contain nothing but personal data.
-const PERSONAL_COMMANDS: [&str; 2] = ["caller", "grants"];
+const PERSONAL_DATA_COMMANDS: [&str; 2] = ["caller", "grants"];
 /// The type of a rejected transfer's event.
-const REJECTION_TYPE: &str = "fen.transfer.refused";
+const TRANSFER_REJECTED_EVENT_TYPE: &str = "fen.transfer.refused";
 
 /// An event that is ready to be sent.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -33,7 +33,7 @@ pub(crate) struct RelayEvent {
 }
 
 /// The event fields extracted from a change.
-struct EventParts {
+struct EventFields {
     kind: Cow<'static, str>,
     subject: String,
     /// The event time in nanoseconds since the Unix epoch.
@@ -73,7 +73,7 @@ impl<'a> EventPosition<'a> {
 
 /// Builds the events for one target.
 #[derive(Clone)]
-pub(crate) struct EventWriter {
+pub(crate) struct RelayEventBuilder {
     /// The `source` attribute of the cluster.
     source: String,
     /// Whether each shard is a source of its own, so that `sequence` orders all events of a source.
@@ -87,7 +87,7 @@ fn customer_number_or_zero(account: u128) -> u128 {
     customer_of(AccountId::new(account)).map_or(0, u128::from)
 }
 
-fn transfer_type(record: &Transfer) -> &'static str {
+fn transfer_event_type(record: &Transfer) -> &'static str {
     if record.flags.contains(TransferFlags::PENDING) {
         "fen.transfer.reserved"
     } else if record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
@@ -97,10 +97,10 @@ fn transfer_type(record: &Transfer) -> &'static str {
     }
 }
 
-fn account_parts(account: &Account) -> EventParts {
+fn account_event_fields(account: &Account) -> EventFields {
     let mut data = String::new();
     account.append_json(&mut data);
-    EventParts {
+    EventFields {
         kind: "fen.account.opened".into(),
         subject: format!("accounts/{}", account.id),
         time: account.timestamp.get(),
@@ -109,10 +109,10 @@ fn account_parts(account: &Account) -> EventParts {
     }
 }
 
-fn transfer_parts(kind: &'static str, record: &Transfer) -> EventParts {
+fn transfer_event_fields(kind: &'static str, record: &Transfer) -> EventFields {
     let mut data = String::new();
     record.append_json(&mut data);
-    EventParts {
+    EventFields {
         kind: kind.into(),
         subject: format!("transfers/{}", record.id),
         time: record.timestamp.get(),
@@ -121,7 +121,7 @@ fn transfer_parts(kind: &'static str, record: &Transfer) -> EventParts {
     }
 }
 
-impl EventWriter {
+impl RelayEventBuilder {
     /// Creates an encoder that converts changes into the events that match a target's filter.
     pub(crate) fn new(source: &str, event_filter: EventFilter) -> Self {
         let accounts = event_filter.accounts.iter().filter_map(|account| parse_id(account).ok()).collect();
@@ -129,7 +129,7 @@ impl EventWriter {
     }
 
     /// Sets whether each shard is a source of its own.
-    pub(crate) fn per_shard(self, is_per_shard: bool) -> Self {
+    pub(crate) fn with_source_per_shard(self, is_per_shard: bool) -> Self {
         Self { is_per_shard, ..self }
     }
 
@@ -147,20 +147,20 @@ impl EventWriter {
     /// Builds the event for a change, or returns `None` if the target's filter excludes it.
     pub(crate) fn build_event(&self, shard: u32, position: &str, change: &Change) -> Option<RelayEvent> {
         let parts = match change {
-            Change::Opened(account) => account_parts(account),
-            Change::Transfer(record) => transfer_parts(transfer_type(record), record),
-            Change::Expired(record) => transfer_parts("fen.transfer.expired", record),
-            Change::Burned(record) => transfer_parts(REJECTION_TYPE, record),
+            Change::Opened(account) => account_event_fields(account),
+            Change::Transfer(record) => transfer_event_fields(transfer_event_type(record), record),
+            Change::Expired(record) => transfer_event_fields("fen.transfer.expired", record),
+            Change::Burned(record) => transfer_event_fields(TRANSFER_REJECTED_EVENT_TYPE, record),
             Change::Applied(record) => {
                 let mut data = String::new();
-                report::feed::write_non_money(&mut data, record);
-                self.command_parts(record.stamp.get(), &data)?
+                report::feed::write_non_monetary_record(&mut data, record);
+                self.command_event_fields(record.stamp.get(), &data)?
             }
         };
         let is_selected = |account: &u128| self.accounts.contains(account);
         // The ledger stores only the id of a rejected transfer, so a target that names this type gets all of them.
-        let is_requested_rejection =
-            parts.kind == REJECTION_TYPE && self.event_filter.types.iter().any(|kind| kind == REJECTION_TYPE);
+        let is_requested_rejection = parts.kind == TRANSFER_REJECTED_EVENT_TYPE
+            && self.event_filter.types.iter().any(|kind| kind == TRANSFER_REJECTED_EVENT_TYPE);
         let is_match =
             self.accounts.is_empty() || is_requested_rejection || parts.accounts.iter().any(is_selected);
         (is_match && self.event_filter.matches_type(&parts.kind)).then(|| {
@@ -170,14 +170,14 @@ impl EventWriter {
     }
 
     /// Extracts the event fields of a command, omitting personal text unless the target opted in.
-    fn command_parts(&self, time: u64, data: &str) -> Option<EventParts> {
+    fn command_event_fields(&self, time: u64, data: &str) -> Option<EventFields> {
         let mut fields: serde_json::Map<String, serde_json::Value> = serde_json::from_str(data).ok()?;
         let op = fields.get("op").and_then(|op| op.as_str()).unwrap_or("other").to_owned();
         if !self.event_filter.personal_texts {
-            if PERSONAL_COMMANDS.contains(&op.as_str()) {
+            if PERSONAL_DATA_COMMANDS.contains(&op.as_str()) {
                 return None;
             }
-            fields.retain(|name, _| !PERSONAL_FIELDS.contains(&name.as_str()));
+            fields.retain(|name, _| !PERSONAL_DATA_FIELDS.contains(&name.as_str()));
         }
         let string_field = |name: &str| fields.get(name).and_then(|id| id.as_str()).map(str::to_owned);
         let subject =
@@ -186,7 +186,7 @@ impl EventWriter {
             .into_iter()
             .find_map(|(name, collection)| Some(format!("{collection}/{}", string_field(name)?)));
         let accounts = fields.iter().filter(|(name, _)| name.ends_with("account_id"));
-        Some(EventParts {
+        Some(EventFields {
             accounts: accounts.filter_map(|(_, id)| id.as_str()?.parse().ok()).collect(),
             kind: format!("fen.command.{op}").into(),
             subject: subject.unwrap_or_else(|| "books".to_owned()),
@@ -208,7 +208,7 @@ impl EventWriter {
             return None;
         }
         let event_position = EventPosition::for_shard(shard, position);
-        let parts = EventParts {
+        let parts = EventFields {
             kind: BALANCE_CROSSED_EVENT_TYPE.into(),
             subject: format!("accounts/{}", level.account),
             time: record.timestamp.get(),
@@ -235,7 +235,7 @@ impl EventWriter {
         );
         write_json_string(&mut data, &gap_event.reason);
         data.push('}');
-        let parts = EventParts {
+        let parts = EventFields {
             kind: "fen.history.gap".into(),
             subject: format!("shards/{}", gap_event.shard),
             time: 0,
@@ -249,8 +249,8 @@ impl EventWriter {
         )
     }
 
-    fn finish(&self, id: String, event_position: &EventPosition<'_>, parts: &EventParts) -> RelayEvent {
-        let EventParts { kind, subject, time, accounts, data } = parts;
+    fn finish(&self, id: String, event_position: &EventPosition<'_>, parts: &EventFields) -> RelayEvent {
+        let EventFields { kind, subject, time, accounts, data } = parts;
         let time_field =
             (*time > 0).then(|| jiff::Timestamp::from_nanosecond(i128::from(*time)).ok()).flatten();
         let time_field = time_field.map_or_else(String::new, |time| format!("\"time\":\"{time}\","));
@@ -277,8 +277,8 @@ mod tests {
 
     const SAMPLE_FEED_POSITION: &str = "1:5.2.1774951200000000001,2:9.9.9";
 
-    fn test_event_writer(event_filter: &str) -> EventWriter {
-        EventWriter::new("/bank", toml::from_str(event_filter).unwrap())
+    fn test_event_builder(event_filter: &str) -> RelayEventBuilder {
+        RelayEventBuilder::new("/bank", toml::from_str(event_filter).unwrap())
     }
 
     fn sample_transfer() -> Transfer {
@@ -294,7 +294,7 @@ mod tests {
 
     #[test]
     fn payment_is_a_valid_cloudevent() {
-        let event = test_event_writer("")
+        let event = test_event_builder("")
             .build_event(1, SAMPLE_FEED_POSITION, &Change::Transfer(sample_transfer()))
             .unwrap();
         let body: Value = serde_json::from_str(&event.body).unwrap();
@@ -317,7 +317,7 @@ mod tests {
     fn filter_selects_events() {
         let payment = Change::Transfer(sample_transfer());
         let is_delivered = |event_filter: &str| {
-            test_event_writer(event_filter).build_event(1, SAMPLE_FEED_POSITION, &payment).is_some()
+            test_event_builder(event_filter).build_event(1, SAMPLE_FEED_POSITION, &payment).is_some()
         };
         assert!(
             is_delivered("accounts = ['1002']")
@@ -328,10 +328,10 @@ mod tests {
     }
 
     #[test]
-    fn accounts_filter_gets_rejections_on_request() {
+    fn account_filter_includes_rejected_transfers_only_if_requested() {
         let rejection = Change::Burned(Transfer { id: TransferId::new(9), ..Transfer::default() });
         let is_delivered = |types: &str| {
-            test_event_writer(&format!("accounts = ['1002']\ntypes = [{types}]"))
+            test_event_builder(&format!("accounts = ['1002']\ntypes = [{types}]"))
                 .build_event(1, SAMPLE_FEED_POSITION, &rejection)
                 .is_some()
         };
@@ -340,9 +340,9 @@ mod tests {
     }
 
     #[test]
-    fn each_shard_can_be_its_own_source() {
-        let event = test_event_writer("")
-            .per_shard(true)
+    fn source_attribute_can_include_the_shard() {
+        let event = test_event_builder("")
+            .with_source_per_shard(true)
             .build_event(2, SAMPLE_FEED_POSITION, &Change::Transfer(sample_transfer()))
             .unwrap();
         assert_eq!(serde_json::from_str::<Value>(&event.body).unwrap()["source"], "/bank/shards/2");
@@ -351,17 +351,19 @@ mod tests {
     #[test]
     fn personal_text_is_omitted_unless_enabled() {
         let command = "{\"op\":\"batch\",\"file\":\"00ff\",\"by\":\"li\",\"name\":\"Li\",\"encoded\":\"00\",\"items\":3}";
-        let redacted = test_event_writer("").command_parts(1, command).unwrap();
+        let redacted = test_event_builder("").command_event_fields(1, command).unwrap();
         assert_eq!(redacted.data, "{\"file\":\"00ff\",\"items\":3,\"op\":\"batch\"}");
         assert!(
-            test_event_writer("personal_texts = true")
-                .command_parts(1, command)
+            test_event_builder("personal_texts = true")
+                .command_event_fields(1, command)
                 .unwrap()
                 .data
                 .contains("\"name\":\"Li\"")
         );
         assert!(
-            test_event_writer("").command_parts(1, "{\"op\":\"caller\",\"who\":\"person/li\"}").is_none()
+            test_event_builder("")
+                .command_event_fields(1, "{\"op\":\"caller\",\"who\":\"person/li\"}")
+                .is_none()
         );
     }
 }

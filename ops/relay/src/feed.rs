@@ -6,7 +6,7 @@
 
 use crate::config::EventFilter;
 use crate::error::RelayError;
-use crate::event::{EventWriter, RelayEvent};
+use crate::event::{RelayEvent, RelayEventBuilder};
 use crate::status::TargetStatus;
 use crate::thresholds::ThresholdTracker;
 use fen_api::{Client, ClientError, records, wire};
@@ -17,10 +17,10 @@ use tokio::sync::mpsc;
 
 /// The feed is considered lost after this long without a page. A healthy cluster sends a heartbeat every
 /// second.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(8);
+const FEED_IDLE_TIMEOUT: Duration = Duration::from_secs(8);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// A ledger and code that no account or transfer has, so that a feed filtered by them returns only positions.
-const MATCH_NOTHING: (u32, u32) = (u32::MAX, 65_535);
+const MATCH_NOTHING_FILTER: (u32, u32) = (u32::MAX, 65_535);
 
 /// A page of events and the feed position it reaches.
 #[derive(Debug)]
@@ -38,7 +38,7 @@ pub(crate) struct EventPage {
 pub(crate) struct EventReader {
     pub(crate) client: Client,
     pub(crate) request: wire::FeedRequest,
-    pub(crate) writer: EventWriter,
+    pub(crate) writer: RelayEventBuilder,
     pub(crate) marks: ThresholdTracker,
     pub(crate) status: Arc<TargetStatus>,
 }
@@ -58,7 +58,7 @@ pub(crate) fn build_feed_request(event_filter: &EventFilter, from: &str, follow:
 
 /// Returns the position of the current end of the feed.
 pub(crate) async fn end_position(client: &Client, event_filter: &EventFilter) -> Result<String, ClientError> {
-    let (ledger, code) = MATCH_NOTHING;
+    let (ledger, code) = MATCH_NOTHING_FILTER;
     let ledger = Some(event_filter.ledger.unwrap_or(ledger));
     let mut feed =
         client.feed(wire::FeedRequest { ledger, code: Some(code), ..wire::FeedRequest::default() });
@@ -106,7 +106,7 @@ impl EventReader {
         let mut feed = self.client.feed(self.request.clone());
         loop {
             let page = tokio::select! {
-                page = tokio::time::timeout(IDLE_TIMEOUT, feed.page()) => page,
+                page = tokio::time::timeout(FEED_IDLE_TIMEOUT, feed.page()) => page,
                 () = pages.closed() => return,
             };
             let problem = match page {
@@ -121,7 +121,7 @@ impl EventReader {
                 }
                 Ok(Ok(None)) => "the cluster ended the feed".to_owned(),
                 Ok(Err(error)) => error.to_string(),
-                Err(_elapsed) => format!("no data from the cluster for {} s", IDLE_TIMEOUT.as_secs()),
+                Err(_elapsed) => format!("no data from the cluster for {} s", FEED_IDLE_TIMEOUT.as_secs()),
             };
             self.status.set_cluster_error(Some(problem));
             tokio::time::sleep(RETRY_DELAY).await;
@@ -162,7 +162,7 @@ impl EventReader {
             events.push(self.writer.gap_event(gap, &page.position));
         }
         if let Some(first) = events.first() {
-            self.status.record_pending(first.time);
+            self.status.record_pending_event_time(first.time);
         }
         EventPage { events, position: page.position, is_end: page.is_end, received_at }
     }

@@ -29,16 +29,16 @@ use tokio::sync::{mpsc, watch};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum number of events per transaction, which may be exceeded by up to one page.
-const EVENTS_MAX: usize = 8_192;
+const EVENTS_PER_TRANSACTION_MAX: usize = 8_192;
 /// The position is written at least this often, as a heartbeat for standby relays.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// A relay whose position has not been written for this long is presumed dead.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Receives the log messages and errors of librdkafka.
-struct KafkaLog(Arc<TargetStatus>);
+struct KafkaClientLogger(Arc<TargetStatus>);
 
-impl ClientContext for KafkaLog {
+impl ClientContext for KafkaClientLogger {
     fn log(&self, level: RDKafkaLogLevel, facility: &str, text: &str) {
         if level as i32 <= RDKafkaLogLevel::Warning as i32 {
             tracing::warn!(to = "kafka", facility, "{text}");
@@ -50,14 +50,14 @@ impl ClientContext for KafkaLog {
     }
 }
 
-impl ProducerContext for KafkaLog {
+impl ProducerContext for KafkaClientLogger {
     type DeliveryOpaque = ();
 
     /// Delivery failures are reported when the transaction is committed.
     fn delivery(&self, _result: &DeliveryResult<'_>, _opaque: ()) {}
 }
 
-type KafkaProducer = ThreadedProducer<KafkaLog>;
+type KafkaProducer = ThreadedProducer<KafkaClientLogger>;
 
 /// Delivers events until it is stopped.
 pub(crate) async fn run(
@@ -132,7 +132,7 @@ impl KafkaTarget {
         let mut client_config = self.client_config();
         // All relays that share this positions topic use the same id, so Kafka fences all but the newest.
         client_config.set("transactional.id", format!("fen-relay.{}", self.config.positions));
-        let log = KafkaLog(self.reader.status.clone());
+        let log = KafkaClientLogger(self.reader.status.clone());
         let producer = KafkaProducer::from_config_and_context(&client_config, log)?;
         producer.init_transactions(REQUEST_TIMEOUT)?;
         let position = match positions.read_last_committed()? {
@@ -226,7 +226,7 @@ impl KafkaTarget {
         if let Some(page) = first? {
             batch.add_page(page);
         }
-        while batch.events.len() < EVENTS_MAX
+        while batch.events.len() < EVENTS_PER_TRANSACTION_MAX
             && let Ok(page) = pages.try_recv()
         {
             batch.add_page(page);

@@ -28,11 +28,11 @@ mod status;
 mod thresholds;
 mod webhook;
 
-use arguments::{RelayArguments, Task};
+use arguments::{RelayArguments, RelaySubcommand};
 use clap::Parser;
 use config::{EventFilter, RelayConfig, WebhookConfig};
 use error::RelayError;
-use event::EventWriter;
+use event::RelayEventBuilder;
 use feed::EventReader;
 use fen_api::Client;
 use state::{StateDir, read_position};
@@ -95,8 +95,8 @@ async fn run(relay: &FenRelay) -> Result<String, RelayError> {
     config.token = relay.token.clone().or(config.token);
     match &relay.arguments.task {
         None => deliver_until_shutdown(config).await.map(|()| String::new()),
-        Some(Task::Replay(replay)) => replay::replay_events(&config, replay).await,
-        Some(Task::Status(_)) => {
+        Some(RelaySubcommand::Replay(replay)) => replay::replay_events(&config, replay).await,
+        Some(RelaySubcommand::Status(_)) => {
             let report = metrics_endpoint::fetch_status(config.watch_address).await?;
             let json = || serde_json::to_string(&report).unwrap_or_default() + "\n";
             Ok(if relay.json { json() } else { metrics_endpoint::format_report(&report) })
@@ -185,8 +185,8 @@ impl DeliveryContext {
         EventReader {
             client: self.client.clone(),
             request: feed::build_feed_request(event_filter, position, true),
-            writer: EventWriter::new(&self.source, event_filter.clone())
-                .per_shard(self.config.source_per_shard),
+            writer: RelayEventBuilder::new(&self.source, event_filter.clone())
+                .with_source_per_shard(self.config.source_per_shard),
             marks: ThresholdTracker::new(self.client.clone(), &self.config.mark),
             status,
         }

@@ -4,7 +4,7 @@ use crate::arguments::ReplayArguments;
 use crate::cluster::connect;
 use crate::config::{RelayConfig, WebhookConfig};
 use crate::error::RelayError;
-use crate::event::{EventWriter, RelayEvent};
+use crate::event::{RelayEvent, RelayEventBuilder};
 use crate::feed::{self, EventReader};
 use crate::state::StateDir;
 use crate::status::StatusRegistry;
@@ -23,7 +23,7 @@ pub(crate) async fn replay_events(
     })?;
     let endpoint = WebhookEndpoint::new(webhook)?;
     let sent = if let Some(position) = &replay.from {
-        replay_from(config, webhook, &endpoint, position).await?
+        replay_from_position(config, webhook, &endpoint, position).await?
     } else {
         let dir = StateDir::open(&config.state)?.webhook_dir(&webhook.name)?;
         replay_dead_letters(&dir, &endpoint).await?
@@ -52,7 +52,7 @@ async fn replay_dead_letters(dir: &std::path::Path, endpoint: &WebhookEndpoint) 
     Ok(sent)
 }
 
-async fn replay_from(
+async fn replay_from_position(
     config: &RelayConfig,
     webhook: &WebhookConfig,
     endpoint: &WebhookEndpoint,
@@ -62,7 +62,8 @@ async fn replay_from(
     let request = feed::build_feed_request(&webhook.events, position, false);
     let mut pages = client.feed(request.clone());
     let mut reader = EventReader {
-        writer: EventWriter::new(&source, webhook.events.clone()).per_shard(config.source_per_shard),
+        writer: RelayEventBuilder::new(&source, webhook.events.clone())
+            .with_source_per_shard(config.source_per_shard),
         marks: ThresholdTracker::new(client.clone(), &config.mark),
         status: StatusRegistry::default().register_target(&webhook.name),
         client,

@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// A target that was caught up within this many seconds is up to date. The cluster reports the end of the
 /// feed every one or two seconds.
-const LAG_SECONDS: u64 = 5;
+const UP_TO_DATE_LAG_SECONDS_MAX: u64 = 5;
 
 /// The standard name and the deprecated, released name of each renamed metric. Both are exported.
 const RENAMED_METRICS: [(&str, &str); 1] = [("fen_relay_dead_letter_events", "fen_relay_set_aside_events")];
@@ -153,7 +153,7 @@ impl TargetStatus {
 
     /// Records the time of a pending event, in nanoseconds since the Unix epoch, so that a restarted relay
     /// reports the same lag as its predecessor.
-    pub(crate) fn record_pending(&self, time: u64) {
+    pub(crate) fn record_pending_event_time(&self, time: u64) {
         let mut state = lock_ignoring_poison(&self.state);
         if !state.has_caught_up && time > 0 {
             state.caught_up_at = state.caught_up_at.min(UNIX_EPOCH + Duration::from_nanos(time));
@@ -180,7 +180,7 @@ impl TargetStatus {
     /// Sets the target's current error, or clears it with `None`.
     pub(crate) fn set_target_error(&self, error: Option<String>) {
         let mut state = lock_ignoring_poison(&self.state);
-        self.log_change(
+        self.log_error_if_changed(
             state.target_error.as_deref(),
             error.as_deref(),
             "the target is accepting events again",
@@ -191,12 +191,16 @@ impl TargetStatus {
     /// Sets the cluster's current error, or clears it with `None`.
     pub(crate) fn set_cluster_error(&self, error: Option<String>) {
         let mut state = lock_ignoring_poison(&self.state);
-        self.log_change(state.cluster_error.as_deref(), error.as_deref(), "the cluster is reachable again");
+        self.log_error_if_changed(
+            state.cluster_error.as_deref(),
+            error.as_deref(),
+            "the cluster is reachable again",
+        );
         state.cluster_error = error;
     }
 
     /// Logs only changes, so that each error is logged once.
-    fn log_change(&self, previous: Option<&str>, current: Option<&str>, recovery_message: &str) {
+    fn log_error_if_changed(&self, previous: Option<&str>, current: Option<&str>, recovery_message: &str) {
         match current {
             Some(error) if previous != current => tracing::warn!(to = self.name, "{error}"),
             None if previous.is_some() => tracing::info!(to = self.name, "{recovery_message}"),
@@ -211,7 +215,7 @@ impl TargetStatus {
             state.cluster_error.iter().chain(&state.target_error).map(String::as_str).collect();
         TargetReport {
             target: self.name.clone(),
-            up_to_date: state.has_caught_up && lag_seconds < LAG_SECONDS,
+            up_to_date: state.has_caught_up && lag_seconds < UP_TO_DATE_LAG_SECONDS_MAX,
             lag_seconds,
             delivered: state.delivered,
             failures: state.failures,

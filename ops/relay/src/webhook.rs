@@ -29,7 +29,7 @@ use window::{DeliveryPosition, DeliveryWindow};
 
 const BACKOFF_INITIAL: Duration = Duration::from_secs(1);
 /// Minimum interval between position writes. Events after the saved position are redelivered after a crash.
-const SAVE_INTERVAL: Duration = Duration::from_secs(1);
+const POSITION_SAVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The status of an endpoint that has returned 410.
 const ENDPOINT_DISABLED_MESSAGE: &str =
@@ -86,7 +86,7 @@ impl WebhookTarget {
                 });
             }
             reached = window.drain_completed_pages().or(reached);
-            if saved.saved_at.elapsed() >= SAVE_INTERVAL {
+            if saved.saved_at.elapsed() >= POSITION_SAVE_INTERVAL {
                 webhook.save_position(reached.take(), &mut saved);
             }
         }
@@ -121,7 +121,7 @@ impl WebhookTarget {
             let delay = pacing::retry_delay(backoff, requested, pacing::random_jitter_byte()).min(delay_max);
             let is_overloaded = failure.status.is_some_and(pacing::is_overload);
             if is_overloaded {
-                self.pacing.slow_down();
+                self.pacing.halve_concurrency();
             }
             if is_overloaded || failure.retry_delay.is_some() {
                 self.pacing.pause(failure.retry_delay.map_or(delay, |requested| requested.min(delay_max)));
@@ -133,7 +133,7 @@ impl WebhookTarget {
         });
         match &result {
             Ok(()) => {
-                self.pacing.speed_up();
+                self.pacing.increment_concurrency();
                 self.status.record_delivered(1);
             }
             Err((reason, _)) => self.status.record_failure(reason.clone()),
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn gone_endpoint_is_disabled_and_loses_no_event() {
+    async fn http_410_disables_the_endpoint_and_loses_no_event() {
         let (dir, statuses) = (tempfile::tempdir().unwrap(), StatusRegistry::default());
         let webhook = Arc::new(test_webhook(dir.path(), &statuses).await);
         let sender = webhook.clone();

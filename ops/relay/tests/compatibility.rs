@@ -13,7 +13,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 
-const RELAY: &str = env!("CARGO_BIN_EXE_fen-relay");
+const RELAY_BINARY: &str = env!("CARGO_BIN_EXE_fen-relay");
 /// The first node's client port, which is stored in the fixture.
 const CLUSTER_PORT: &str = "21651";
 /// The webhook's address in the fixture's configuration. The test replaces it with a free port.
@@ -44,7 +44,7 @@ fn release_directories() -> Vec<PathBuf> {
 }
 
 fn start_cluster(directory: &Path) -> Process {
-    let program = Path::new(RELAY).with_file_name("fen");
+    let program = Path::new(RELAY_BINARY).with_file_name("fen");
     assert!(program.is_file(), "{} is missing: run `cargo build --package fen`", program.display());
     let fen = || {
         let mut command = Command::new(&program);
@@ -82,7 +82,7 @@ fn start_webhook(runtime: &Runtime, directory: &Path) -> Receiver<String> {
 }
 
 fn relay(directory: &Path) -> Command {
-    let mut command = Command::new(RELAY);
+    let mut command = Command::new(RELAY_BINARY);
     command.current_dir(directory).env_remove("FEN_TOKEN").args(["--config", "relay.toml"]);
     command
 }
@@ -93,36 +93,39 @@ fn parse_event(body: &str) -> (String, Value) {
 }
 
 /// Whether `current` has every field of `recorded` with the same value. Added fields are allowed.
-fn includes(current: &Value, recorded: &Value) -> bool {
+fn has_all_recorded_fields(current: &Value, recorded: &Value) -> bool {
     match recorded.as_object() {
-        Some(fields) => {
-            fields.iter().all(|(name, value)| current.get(name).is_some_and(|field| includes(field, value)))
-        }
+        Some(fields) => fields.iter().all(|(name, value)| {
+            current.get(name).is_some_and(|field| has_all_recorded_fields(field, value))
+        }),
         None => current == recorded,
     }
 }
 
 /// A feed position: each shard's part, by shard number.
-type Position = BTreeMap<String, String>;
+type FeedPositionByShard = BTreeMap<String, String>;
 
-fn parse_position(text: &str) -> Position {
+fn parse_position(text: &str) -> FeedPositionByShard {
     let parts = text.trim().split(',').map(|part| part.split_once(':').unwrap());
     parts.map(|(shard, position)| (shard.to_owned(), position.to_owned())).collect()
 }
 
-fn take_position(event: &mut Value) -> Position {
+fn take_position(event: &mut Value) -> FeedPositionByShard {
     parse_position(event.as_object_mut().unwrap().remove("position").unwrap().as_str().unwrap())
 }
 
 /// Checks that the positions describe one path from `start`, on which each event advances only its own shard.
 /// The path itself varies between runs, because the feed interleaves shards in the order of their responses.
-fn assert_one_path(mut position: Position, mut events: Vec<(String, Position)>) {
+fn assert_positions_form_a_sequence(
+    mut position: FeedPositionByShard,
+    mut events: Vec<(String, FeedPositionByShard)>,
+) {
     while !events.is_empty() {
-        let follows = |(shard, next): &(String, Position)| {
+        let follows = |(shard, next): &(String, FeedPositionByShard)| {
             let is_unchanged = |(other, part): (&String, &String)| other == shard || next[other] == *part;
             next.len() == position.len() && position.iter().all(is_unchanged)
         };
-        let record_count = |(shard, next): &(String, Position)| {
+        let record_count = |(shard, next): &(String, FeedPositionByShard)| {
             next[shard].split('.').next().unwrap().parse::<u64>().unwrap()
         };
         let candidates = (0..events.len()).filter(|index| follows(&events[*index]));
@@ -147,12 +150,12 @@ fn assert_resumes(release: &Path, directory: &Path, bodies: &Receiver<String>) {
         let mut recorded = expected.remove(&id).unwrap_or_else(|| panic!("delivered again: {event}"));
         let (shard, position) = (recorded["shard"].to_string(), take_position(&mut event));
         assert_eq!(position[&shard], take_position(&mut recorded)[&shard], "{id}");
-        assert!(includes(&event, &recorded), "{recorded} changed to {event}");
+        assert!(has_all_recorded_fields(&event, &recorded), "{recorded} changed to {event}");
         positions.push((shard, position));
     }
     drop(process);
     assert_eq!(bodies.try_recv().ok(), None);
-    assert_one_path(parse_position(&stored), positions);
+    assert_positions_form_a_sequence(parse_position(&stored), positions);
 }
 
 fn assert_replays_once(release: &Path, directory: &Path, bodies: &Receiver<String>) {

@@ -69,8 +69,8 @@ fn read(path: &Path) -> Result<Vec<u8>, PackageError> {
 /// Compresses with gzip, omitting the time and file name so that the output is reproducible.
 pub(crate) fn gzip(bytes: &[u8]) -> Result<Vec<u8>, PackageError> {
     // Only debug builds are this large. They are packaged for tests, where time matters more than size.
-    const DEBUG_BUILD_BYTES: usize = 150 << 20;
-    let level = if bytes.len() >= DEBUG_BUILD_BYTES { Compression::fast() } else { Compression::new(6) };
+    const DEBUG_BUILD_BYTES_MIN: usize = 150 << 20;
+    let level = if bytes.len() >= DEBUG_BUILD_BYTES_MIN { Compression::fast() } else { Compression::new(6) };
     let mut writer = GzBuilder::new().mtime(0).write(Vec::new(), level);
     writer.write_all(bytes)?;
     Ok(writer.finish()?)

@@ -62,7 +62,7 @@ fn render_control_file(release: &Release, files: &[PackageFile]) -> Result<Strin
 }
 
 /// Appends one member to an `ar` archive.
-fn append_member(archive: &mut Vec<u8>, name: &str, bytes: &[u8]) {
+fn append_ar_member(archive: &mut Vec<u8>, name: &str, bytes: &[u8]) {
     let header = format!("{name:<16}{:<12}{:<6}{:<6}{:<8}{:<10}`\n", 0, 0, 0, "100644", bytes.len());
     archive.extend_from_slice(header.as_bytes());
     archive.extend_from_slice(bytes);
@@ -86,9 +86,9 @@ pub(crate) fn build_deb_package(
         contents.add_file(&format!("./{}", file.path), file.mode, &file.bytes)?;
     }
     let mut package = b"!<arch>\n".to_vec();
-    append_member(&mut package, "debian-binary", b"2.0\n");
-    append_member(&mut package, "control.tar.gz", &gzip(&control_archive.finish()?)?);
-    append_member(&mut package, "data.tar.gz", &gzip(&contents.finish()?)?);
+    append_ar_member(&mut package, "debian-binary", b"2.0\n");
+    append_ar_member(&mut package, "control.tar.gz", &gzip(&control_archive.finish()?)?);
+    append_ar_member(&mut package, "data.tar.gz", &gzip(&contents.finish()?)?);
     let path = out.join(format!("fen_{}_{}.deb", release.version, debian_architecture(release.machine)));
     std::fs::write(&path, package)?;
     Ok(path)

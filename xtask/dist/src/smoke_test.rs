@@ -111,7 +111,7 @@ fn test_image(package: &Path) -> Result<(), PackageError> {
 
 /// Returns whether a private mount namespace can be created for a smoke test. Even root may lack this
 /// privilege in a container.
-fn can_mount() -> bool {
+fn can_create_mount_namespace() -> bool {
     let result = Command::new("unshare").args(["--mount", "true"]).stderr(Stdio::null()).status();
     result.is_ok_and(|status| status.success())
 }
@@ -121,7 +121,7 @@ pub(crate) fn run(packages: &[PathBuf]) -> Result<(), PackageError> {
     let [tarball, deb, image] = packages else { return Err("expected exactly three packages".into()) };
     test_tarball(tarball)?;
     println!("tested {}", tarball.display());
-    if !can_mount() {
+    if !can_create_mount_namespace() {
         println!("skipped testing the Debian package and the image: root privileges are required");
         return Ok(());
     }

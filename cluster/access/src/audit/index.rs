@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 const MAGIC: &[u8; 8] = b"FENAUDX1";
 const HEADER_BYTES: u64 = 16;
 /// The number of entries in a block. The sparse index stores one key for each block.
-const BLOCK_ENTRIES: usize = 1_024;
+const INDEX_ENTRIES_PER_BLOCK: usize = 1_024;
 const ENTRY_BYTES: usize = 8;
 
 /// An index entry: a key and the offset of a line.
@@ -41,7 +41,7 @@ pub(super) fn index_key(text: &str) -> u32 {
 /// Extracts the subjects from a text: numbers, message ids, serials and principals. Amounts are excluded
 /// because they contain a point or commas. An account id also yields its customer, and `person/li` also
 /// yields `li`.
-pub fn extract_subjects(about: &str) -> Vec<String> {
+pub fn extract_search_terms(about: &str) -> Vec<String> {
     let is_edge = |character: char| ",;:()'\"".contains(character);
     let words = about.split_whitespace().map(|word| word.trim_matches(is_edge));
     let is_name = |word: &&str| {
@@ -61,8 +61,8 @@ pub fn extract_subjects(about: &str) -> Vec<String> {
 }
 
 /// Returns the subject of a query: the last subject in it, or else its last word.
-pub fn query_subject(query: &str) -> Option<String> {
-    extract_subjects(query).pop().or_else(|| query.split_whitespace().next_back().map(str::to_owned))
+pub fn query_search_term(query: &str) -> Option<String> {
+    extract_search_terms(query).pop().or_else(|| query.split_whitespace().next_back().map(str::to_owned))
 }
 
 /// Returns all keys under which a line is indexed.
@@ -71,11 +71,11 @@ pub(super) fn entry_index_keys(entry: &AuditEntry) -> impl Iterator<Item = u32> 
         .into_iter()
         .filter(|name| !name.is_empty())
         .map(|name| index_key(name));
-    names.chain(extract_subjects(&entry.about).into_iter().map(|subject| index_key(&subject)))
+    names.chain(extract_search_terms(&entry.about).into_iter().map(|subject| index_key(&subject)))
 }
 
 /// Builds the index entries by reading a log file.
-pub(super) fn build_entries(log_path: &Path) -> io::Result<Vec<IndexEntry>> {
+pub(super) fn build_index_entries(log_path: &Path) -> io::Result<Vec<IndexEntry>> {
     let (mut line_entries, mut position, mut line) = (Vec::new(), 0_u64, Vec::new());
     let mut file = BufReader::new(File::open(log_path)?);
     loop {
@@ -102,7 +102,7 @@ pub(super) fn write(log_path: &Path, mut line_entries: Vec<IndexEntry>) -> io::R
     let mut out = BufWriter::new(File::create(&temp_path)?);
     out.write_all(MAGIC)?;
     out.write_all(&(line_entries.len() as u64).to_le_bytes())?;
-    for (key, _) in line_entries.iter().step_by(BLOCK_ENTRIES) {
+    for (key, _) in line_entries.iter().step_by(INDEX_ENTRIES_PER_BLOCK) {
         out.write_all(&key.to_le_bytes())?;
     }
     for (key, offset) in &line_entries {
@@ -130,7 +130,7 @@ pub(super) fn find_line_offsets(log_path: &Path, target_key: u32) -> io::Result<
     }
     let count =
         usize::try_from(u64::from_le_bytes(*header.last_chunk::<8>().unwrap_or(&[0; 8]))).unwrap_or(0);
-    let mut fences = vec![0; count.div_ceil(BLOCK_ENTRIES) * 4];
+    let mut fences = vec![0; count.div_ceil(INDEX_ENTRIES_PER_BLOCK) * 4];
     index.read_exact_at(&mut fences, HEADER_BYTES)?;
     // The first match may be at the end of the block before the first fence that is at least the key.
     let fences: Vec<u32> = fences.chunks_exact(4).map(read_u32).collect();
@@ -138,9 +138,9 @@ pub(super) fn find_line_offsets(log_path: &Path, target_key: u32) -> io::Result<
     let entries = HEADER_BYTES + fences.len() as u64 * 4;
     let mut found = Vec::new();
     while block < fences.len() && fences[block] <= target_key {
-        let length = BLOCK_ENTRIES.min(count - block * BLOCK_ENTRIES) * ENTRY_BYTES;
+        let length = INDEX_ENTRIES_PER_BLOCK.min(count - block * INDEX_ENTRIES_PER_BLOCK) * ENTRY_BYTES;
         let mut bytes = vec![0; length];
-        index.read_exact_at(&mut bytes, entries + (block * BLOCK_ENTRIES * ENTRY_BYTES) as u64)?;
+        index.read_exact_at(&mut bytes, entries + (block * INDEX_ENTRIES_PER_BLOCK * ENTRY_BYTES) as u64)?;
         let line_entries = bytes.chunks_exact(ENTRY_BYTES).filter(|entry| read_u32(entry) == target_key);
         found.extend(line_entries.map(|entry| read_u32(&entry[4..])));
         block += 1;

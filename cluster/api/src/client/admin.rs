@@ -1,7 +1,7 @@
 //! Client calls for operators: the cluster's status, changes to its nodes and shards, verification and
 //! archiving.
 
-use super::retry::LONG_ATTEMPT_TIMEOUT;
+use super::retry::SLOW_CALL_ATTEMPT_TIMEOUT;
 use super::{Client, ClientFuture, call};
 use crate::error::ClientError;
 use crate::findings::{self, Finding};
@@ -146,7 +146,7 @@ impl Client {
             node.verify(wire::VerifyRequest {}).await.map(findings::attach_metadata_items)
         };
         let (mut reply, items): (wire::VerifyReply, String) =
-            self.call_with_timeouts(VERIFY_TIMEOUT, LONG_ATTEMPT_TIMEOUT, call).await?;
+            self.call_with_timeouts(VERIFY_TIMEOUT, SLOW_CALL_ATTEMPT_TIMEOUT, call).await?;
         let loan_checks = reply.members.iter().map(|replica| self.verify_loans(replica, on_progress));
         let found = join_all(loan_checks).await;
         let (mut shard_notes, mut incomplete) = (std::collections::BTreeMap::new(), Vec::new());
@@ -202,7 +202,7 @@ impl Client {
     /// Has every replica of every shard move old journal segments to its archive. Use a long timeout.
     pub async fn archive(&self, before: BusinessDate) -> Result<Vec<wire::MemberArchived>, ClientError> {
         let message = wire::ArchiveRequest { before: before.get() };
-        Ok(call!(self.call_long, new_cluster_client.archive(message)).await?.members)
+        Ok(call!(self.call_with_long_timeout, new_cluster_client.archive(message)).await?.members)
     }
 
     /// Sends an administrative command.

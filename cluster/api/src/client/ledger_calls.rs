@@ -1,11 +1,11 @@
 //! Client calls for accounts and transfers, and the sending of merged batches.
 
 use super::{Client, call};
-use crate::batching::{self, BatchSender, Batcher, DispatchOutcome, MergedAttempt, SubmissionResults};
+use crate::batching::{self, BatchSender, Batcher, DispatchOutcome, MergedRequestOutcome, SubmissionResults};
 use crate::error::ClientError;
 use crate::records::{self, PackedResult};
 use crate::services::new_ledger_client;
-use crate::{MERGED_KEY, READ_KEY, RETRIED_KEY, retried_chains, wire};
+use crate::{MERGED_BATCH_METADATA_KEY, READ_KEY, RETRIED_METADATA_KEY, retried_chains, wire};
 use bytes::Bytes;
 use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, CreateAccountStatus, CreateTransferStatus, OpenPending,
@@ -18,7 +18,7 @@ use tonic::metadata::MetadataValue;
 
 /// The timeout of a merged request if the cluster may have several shards, one of which could be down. At
 /// most a third of the client's timeout.
-const MERGED_TIMEOUT: Duration = Duration::from_secs(2);
+const MERGED_REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Client {
     /// Opens accounts and returns one outcome for each.
@@ -28,7 +28,8 @@ impl Client {
     ) -> Result<Vec<Outcome<CreateAccountStatus>>, ClientError> {
         let packed = records::pack_accounts(accounts);
         let submitted =
-            Box::pin(self.submit_since(Instant::now(), wire::RecordKind::Accounts, packed)).await?;
+            Box::pin(self.submit_with_remaining_timeout(Instant::now(), wire::RecordKind::Accounts, packed))
+                .await?;
         let mut outcomes =
             unpack_outcomes(submitted.results, accounts.len(), CreateAccountStatus::from_number)?;
         if submitted.was_retried {
@@ -71,7 +72,9 @@ impl Client {
         };
         let packed = records::pack_transfers(transfers);
         // Boxed, because the retry loop's future is large and would be part of every caller's.
-        let submitted = Box::pin(self.submit_since(started, wire::RecordKind::Transfers, packed)).await?;
+        let submitted =
+            Box::pin(self.submit_with_remaining_timeout(started, wire::RecordKind::Transfers, packed))
+                .await?;
         if let Some(in_flight) = in_flight {
             self.batcher().record_response(in_flight);
         }
@@ -84,11 +87,11 @@ impl Client {
         kind: wire::RecordKind,
         records: Bytes,
     ) -> Result<Vec<PackedResult>, ClientError> {
-        Ok(self.submit_since(Instant::now(), kind, records).await?.results)
+        Ok(self.submit_with_remaining_timeout(Instant::now(), kind, records).await?.results)
     }
 
     /// Sends packed records within the timeout that began at `started`.
-    async fn submit_since(
+    async fn submit_with_remaining_timeout(
         &self,
         started: Instant,
         kind: wire::RecordKind,
@@ -101,7 +104,7 @@ impl Client {
             let (message, is_retry) = (message.clone(), attempts > 1);
             async move {
                 let response = new_ledger_client(connection).submit(message).await?;
-                let was_retried = is_retry || response.metadata().contains_key(RETRIED_KEY);
+                let was_retried = is_retry || response.metadata().contains_key(RETRIED_METADATA_KEY);
                 Ok(response.map(|reply| (reply, was_retried)))
             }
         };
@@ -183,32 +186,32 @@ impl BatchSender for Client {
         &self.shared.batcher
     }
 
-    async fn send_merged(&self, transfers: &[Transfer]) -> MergedAttempt {
+    async fn send_merged(&self, transfers: &[Transfer]) -> MergedRequestOutcome {
         let (index, connection) = self.preferred_node();
         // Without an identity there are no approval requests, so a node of any release will do.
         let shared = &self.shared;
         let is_anonymous =
             shared.follows_leader && shared.token.is_none() && shared.options.security.is_none();
         let (shards, is_responsive) =
-            self.with_nodes(|nodes| (nodes.announced_shards(index), nodes.is_responsive(index)));
+            self.with_node_pool(|nodes| (nodes.announced_shard_count(index), nodes.is_responsive(index)));
         if shards.is_none() && !(is_anonymous && is_responsive) {
-            return MergedAttempt::NotSent;
+            return MergedRequestOutcome::NotSent;
         }
         let (kind, records) = (wire::RecordKind::Transfers.into(), records::pack_transfers(transfers));
-        let timeout = if shards == Some(1) { shared.options.attempt } else { MERGED_TIMEOUT };
+        let timeout = if shards == Some(1) { shared.options.attempt } else { MERGED_REQUEST_TIMEOUT };
         let timeout = timeout.min(shared.options.patience / 3);
         let mut request = Request::new(wire::PackedBatch { kind, records });
-        request.metadata_mut().insert(MERGED_KEY, MetadataValue::from_static("true"));
+        request.metadata_mut().insert(MERGED_BATCH_METADATA_KEY, MetadataValue::from_static("true"));
         request.set_timeout(timeout);
         let mut service = new_ledger_client(connection);
         let Ok(Ok(response)) = tokio::time::timeout(timeout, service.submit(request)).await else {
-            return MergedAttempt::Failed;
+            return MergedRequestOutcome::Failed;
         };
         shared.first_response.record_outcome(Some(&Ok(())));
         self.record_response(index, response.metadata());
-        let was_retried = response.metadata().contains_key(RETRIED_KEY);
-        records::unpack_results(&response.get_ref().results).map_or(MergedAttempt::Failed, |results| {
-            MergedAttempt::Succeeded(SubmissionResults { results, was_retried })
+        let was_retried = response.metadata().contains_key(RETRIED_METADATA_KEY);
+        records::unpack_results(&response.get_ref().results).map_or(MergedRequestOutcome::Failed, |results| {
+            MergedRequestOutcome::Succeeded(SubmissionResults { results, was_retried })
         })
     }
 }

@@ -9,30 +9,30 @@ use crate::liveness::{
 use crate::nodes::NodePool;
 use crate::tls_diagnosis::{detect_tls_required, diagnose_tls};
 use crate::token::AuthChannel;
-use crate::{ACCEPTS_MERGED_KEY, AGE_KEY, LEADER_KEY, RETRY_KEY};
+use crate::{ACCEPTS_MERGED_METADATA_KEY, AGE_KEY, LEADER_KEY, RETRY_KEY};
 use std::sync::PoisonError;
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::{Code, Response, Status};
 
 /// Attempt timeout for calls that total or copy an entire ledger. A node itself times out after one minute.
-pub(super) const LONG_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(65);
-const LONG_TIMEOUT: Duration = Duration::from_mins(3);
+pub(super) const SLOW_CALL_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(65);
+const SLOW_CALL_TIMEOUT: Duration = Duration::from_mins(3);
 const BACKOFF_INITIAL: Duration = Duration::from_millis(5);
 const BACKOFF_MAX: Duration = Duration::from_millis(200);
 
 impl Client {
     /// Like [`Client::call_with_retry`], with longer timeouts for slow calls, where a retry would only double the
     /// duration.
-    pub(crate) async fn call_long<T, F, A>(&self, call: F) -> Result<T, ClientError>
+    pub(crate) async fn call_with_long_timeout<T, F, A>(&self, call: F) -> Result<T, ClientError>
     where
         F: FnMut(AuthChannel) -> A,
         A: Future<Output = Result<Response<T>, Status>>,
     {
         let options = &self.shared.options;
         self.call_with_timeouts(
-            options.patience.max(LONG_TIMEOUT),
-            options.attempt.max(LONG_ATTEMPT_TIMEOUT),
+            options.patience.max(SLOW_CALL_TIMEOUT),
+            options.attempt.max(SLOW_CALL_ATTEMPT_TIMEOUT),
             call,
         )
         .await
@@ -66,22 +66,22 @@ impl Client {
         loop {
             let (index, mut connection) = self.preferred_node();
             let remaining = deadline.saturating_duration_since(Instant::now());
-            connection.node_timeout = node_timeout(remaining);
+            connection.server_side_timeout = server_side_timeout(remaining);
             // Boxed, because callers embed this function's future in their own.
             let attempt_future = Box::pin(async {
                 // A repeated request may get a different response, so first probe a node that has not
                 // responded yet.
-                if !self.with_nodes(|nodes| nodes.is_responsive(index))
+                if !self.with_node_pool(|nodes| nodes.is_responsive(index))
                     && !responds_to_probe(connection.clone(), probe_timeout).await
                 {
                     return None;
                 }
-                self.with_nodes(|nodes| nodes.mark_responsive(index));
+                self.with_node_pool(|nodes| nodes.mark_responsive(index));
                 let other = AuthChannel {
-                    channel: self.with_nodes(|nodes| nodes.channel_after(index)),
+                    channel: self.with_node_pool(|nodes| nodes.channel_after(index)),
                     ..connection.clone()
                 };
-                let has_other = self.with_nodes(|nodes| nodes.addresses().len() > 1);
+                let has_other = self.with_node_pool(|nodes| nodes.addresses().len() > 1);
                 tokio::select! {
                     result = tokio::time::timeout(attempt_timeout.min(remaining), call(connection.clone())) => result.ok(),
                     () = detect_hang(connection.clone(), other), if has_other => None,
@@ -106,23 +106,23 @@ impl Client {
                     if !is_retryable(status.code()) {
                         return Err(ClientError::from_rejection(&status));
                     }
-                    let hint = self.apply_hints(status.metadata());
+                    let hint = self.apply_leader_and_retry_hints(status.metadata());
                     if status.code() == Code::ResourceExhausted {
                         backoff = hint.unwrap_or(backoff);
                     } else {
                         // Only a transport error has a source; any other status came from the node.
                         if std::error::Error::source(&status).is_some() {
-                            self.with_nodes(|nodes| nodes.mark_unreachable(index));
+                            self.with_node_pool(|nodes| nodes.mark_unreachable(index));
                         }
-                        self.with_nodes(|nodes| nodes.mark_failed(index));
+                        self.with_node_pool(|nodes| nodes.mark_failed(index));
                     }
                     let error = (error_code_of(&status), format_status_with_causes(&status));
                     unavailable_shard = error.0.shard().map(|_| error.clone());
                     error
                 }
                 None => {
-                    self.with_nodes(|nodes| nodes.mark_unreachable(index));
-                    self.with_nodes(|nodes| nodes.mark_failed(index));
+                    self.with_node_pool(|nodes| nodes.mark_unreachable(index));
+                    self.with_node_pool(|nodes| nodes.mark_failed(index));
                     (attempt_timeout, probe_timeout) =
                         (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
                     // The deadline usually cuts the last attempt short, which must not hide the known cause.
@@ -132,11 +132,11 @@ impl Client {
                 }
             };
             if Instant::now() + backoff >= deadline || self.shared.first_response.is_timed_out(started) {
-                let last_error = Box::pin(self.diagnose_rejection()).await.unwrap_or(last_error);
-                let endpoints = self.with_nodes(|nodes| nodes.addresses().join(", "));
+                let last_error = Box::pin(self.diagnose_certificate_error()).await.unwrap_or(last_error);
+                let endpoints = self.with_node_pool(|nodes| nodes.addresses().join(", "));
                 let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
                 return Err(
-                    ClientError::Unreachable { endpoints, seconds, last: last_error }.recorded_as(code)
+                    ClientError::Unreachable { endpoints, seconds, last: last_error }.record_error_code(code)
                 );
             }
             tokio::time::sleep(backoff).await;
@@ -145,23 +145,23 @@ impl Client {
     }
 
     /// Returns why a node rejects this client, if the cause is a certificate problem.
-    async fn diagnose_rejection(&self) -> Option<String> {
+    async fn diagnose_certificate_error(&self) -> Option<String> {
         if !self.shared.follows_leader {
             return None;
         }
-        let address = self.with_nodes(|nodes| nodes.preferred_address())?;
+        let address = self.with_node_pool(|nodes| nodes.preferred_address())?;
         match &self.shared.options.security {
             Some(security) => diagnose_tls(&address, security).await,
             None => detect_tls_required(&address).await,
         }
     }
 
-    pub(super) fn with_nodes<T>(&self, action: impl FnOnce(&mut NodePool) -> T) -> T {
+    pub(super) fn with_node_pool<T>(&self, action: impl FnOnce(&mut NodePool) -> T) -> T {
         action(&mut self.shared.nodes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     pub(super) fn preferred_node(&self) -> (usize, AuthChannel) {
-        let (index, channel) = self.with_nodes(NodePool::preferred_channel);
+        let (index, channel) = self.with_node_pool(NodePool::preferred_channel);
         (
             index,
             AuthChannel {
@@ -169,15 +169,16 @@ impl Client {
                 token: self.shared.token.clone(),
                 reason: self.shared.reason.clone(),
                 reads_snapshots: self.shared.reads_snapshots,
-                node_timeout: None,
+                server_side_timeout: None,
             },
         )
     }
 
     pub(super) fn record_response(&self, index: usize, metadata: &tonic::metadata::MetadataMap) {
-        let shards = metadata.get(ACCEPTS_MERGED_KEY).and_then(|value| value.to_str().ok()?.parse().ok());
-        self.with_nodes(|nodes| nodes.record_response(index, shards));
-        self.apply_hints(metadata);
+        let shards =
+            metadata.get(ACCEPTS_MERGED_METADATA_KEY).and_then(|value| value.to_str().ok()?.parse().ok());
+        self.with_node_pool(|nodes| nodes.record_response(index, shards));
+        self.apply_leader_and_retry_hints(metadata);
     }
 
     fn report_staleness(&self, metadata: &tonic::metadata::MetadataMap) {
@@ -190,10 +191,10 @@ impl Client {
 
     /// Directs the next attempt to the leader if the node named one. Returns the retry delay that the node
     /// requested.
-    fn apply_hints(&self, metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
+    fn apply_leader_and_retry_hints(&self, metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
         let leader = metadata.get(LEADER_KEY).filter(|_| self.shared.follows_leader);
         if let Some(leader) = leader.and_then(|value| value.to_str().ok()) {
-            self.with_nodes(|nodes| nodes.prefer_leader(leader, self.shared.options.security.as_ref()));
+            self.with_node_pool(|nodes| nodes.prefer_leader(leader, self.shared.options.security.as_ref()));
         }
         let retry_delay = metadata.get(RETRY_KEY).and_then(|value| value.to_str().ok());
         retry_delay.and_then(|retry_delay| retry_delay.parse().ok()).map(Duration::from_millis)
@@ -202,7 +203,7 @@ impl Client {
 
 /// Returns the timeout for the node: slightly less than the client has left, so that the node's error, which
 /// names the cause, arrives in time. The last moments of a call are not shortened further.
-fn node_timeout(remaining: Duration) -> Option<Duration> {
+fn server_side_timeout(remaining: Duration) -> Option<Duration> {
     (remaining >= Duration::from_secs(1)).then(|| remaining.mul_f64(0.95))
 }
 

@@ -28,12 +28,12 @@ pub fn account(number: u128) -> u128 {
 }
 
 /// The bank's cash account.
-pub const CASH: u128 = u128::MAX << 64 | 1;
+pub const CASH_ACCOUNT: u128 = u128::MAX << 64 | 1;
 
-const IN_MEMORY: &str = "an in-memory ledger does not fail";
+const IN_MEMORY_EXPECT_MESSAGE: &str = "an in-memory ledger does not fail";
 
 /// Returns the second day of a month of 2026.
-fn second_of(month: u8) -> BusinessDate {
+fn second_day_of_month(month: u8) -> BusinessDate {
     let day = Day::parse(&format!("2026-{month:02}-02")).expect("the month exists");
     BusinessDate::new(day.number())
 }
@@ -58,7 +58,7 @@ fn transfer(id: u128, from: u128, to: u128, amount: u128, code: u16) -> Transfer
 /// Posts one transfer for each customer.
 fn post_for_each_customer(connection: &dyn Connection, transfer_of: &dyn Fn(u128) -> Transfer) {
     let transfers: Vec<Transfer> = (0..CUSTOMERS).map(transfer_of).collect();
-    for outcome in connection.create_transfers(&transfers).expect(IN_MEMORY) {
+    for outcome in connection.create_transfers(&transfers).expect(IN_MEMORY_EXPECT_MESSAGE) {
         assert_eq!(outcome.status, CreateTransferStatus::Created);
     }
 }
@@ -72,9 +72,9 @@ fn open_accounts(connection: &dyn Connection) {
         ..Account::default()
     };
     let customer = |number| open(account(number), 1, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
-    let mut accounts = vec![open(CASH, 2, AccountFlags::default())];
+    let mut accounts = vec![open(CASH_ACCOUNT, 2, AccountFlags::default())];
     accounts.extend((0..CUSTOMERS).map(customer));
-    for outcome in connection.create_accounts(&accounts).expect(IN_MEMORY) {
+    for outcome in connection.create_accounts(&accounts).expect(IN_MEMORY_EXPECT_MESSAGE) {
         assert_eq!(outcome.status, CreateAccountStatus::Created);
     }
 }
@@ -83,7 +83,7 @@ fn disburse_loans(connection: &dyn Connection) {
     let disbursement = |number: u128| LoanOrder {
         id: 1 << 100 | number,
         loan_id: FIRST_LOAN + number,
-        effective_on: second_of(3),
+        effective_on: second_day_of_month(3),
         act: LoanAction::Disburse(Box::new(Opening {
             product_id: 1,
             account_id: AccountId::new(account(number)),
@@ -92,7 +92,7 @@ fn disburse_loans(connection: &dyn Connection) {
         })),
     };
     let disbursements: Vec<LoanOrder> = (0..CUSTOMERS).map(disbursement).collect();
-    for outcome in connection.apply_loan_events(&disbursements).expect(IN_MEMORY) {
+    for outcome in connection.apply_loan_events(&disbursements).expect(IN_MEMORY_EXPECT_MESSAGE) {
         assert_eq!(outcome.status, LoanStatus::Created);
     }
 }
@@ -106,21 +106,24 @@ pub fn small_bank() -> Arc<Ledger> {
     let terms = json!({"id": "1", "ledger": LEDGER, "annual_rate": "12", "periods": 12,
         "period": {"unit": "month", "every": 1}, "amortisation": "equal_instalment", "auto_debit": true});
     let product = read_product(&terms).expect("the terms are valid");
-    assert_eq!(connection.put_product(product).expect(IN_MEMORY).status, ProductStatus::Created);
+    assert_eq!(
+        connection.put_product(product).expect(IN_MEMORY_EXPECT_MESSAGE).status,
+        ProductStatus::Created
+    );
     open_accounts(connection);
     disburse_loans(connection);
     // Every fifth customer spends the whole loan and falls into arrears.
     post_for_each_customer(connection, &|number: u128| {
         let amount = if number.is_multiple_of(5) { principal(number) } else { 2_500 };
         let user_data_64 = u64::try_from(number).expect("there are few customers");
-        Transfer { user_data_64, ..transfer(2 << 100 | number, account(number), CASH, amount, 1) }
+        Transfer { user_data_64, ..transfer(2 << 100 | number, account(number), CASH_ACCOUNT, amount, 1) }
     });
     for month in 4..=7_u8 {
-        let closed = connection.run_day_end(second_of(month)).expect(IN_MEMORY);
+        let closed = connection.run_day_end(second_day_of_month(month)).expect(IN_MEMORY_EXPECT_MESSAGE);
         assert_eq!(closed.outcome.status, LoanStatus::Created);
         post_for_each_customer(connection, &|number: u128| {
             let salary = if number.is_multiple_of(5) { 10 } else { 80_000 };
-            transfer(u128::from(month - 1) << 100 | number, CASH, account(number), salary, 3)
+            transfer(u128::from(month - 1) << 100 | number, CASH_ACCOUNT, account(number), salary, 3)
         });
     }
     ledger

@@ -11,7 +11,7 @@ use maud::{Markup, html};
 
 const DAY_MS: u64 = 86_400_000;
 /// The minimum observation time. A shorter one is dominated by log files being created and deleted.
-const OBSERVATION_MS_MIN: u64 = 600_000;
+const DISK_GROWTH_WINDOW_MS_MIN: u64 = 600_000;
 
 /// The rate at which a node's disk is filling.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,7 +27,7 @@ impl DiskGrowth {
     pub(super) fn from_report(report: &NodeReport) -> Option<Self> {
         let (first, last) = (report.samples.first()?, report.samples.last()?);
         let elapsed_ms =
-            last.at_ms.checked_sub(first.at_ms).filter(|elapsed| *elapsed >= OBSERVATION_MS_MIN)?;
+            last.at_ms.checked_sub(first.at_ms).filter(|elapsed| *elapsed >= DISK_GROWTH_WINDOW_MS_MIN)?;
         let bytes_per_day =
             scale_to_daily_rate(first.disk_free_bytes.saturating_sub(last.disk_free_bytes), elapsed_ms);
         Some(Self { bytes_per_day, free_bytes: last.disk_free_bytes, at_ms: last.at_ms })
@@ -86,7 +86,7 @@ pub(super) fn render_capacity_table(messages: &Operators, reports: &[(u64, NodeR
     html! {
         h2 { (messages.capacity) }
         p.quiet { (fill!(messages.capacity_help, transfers = count(transfers))) }
-        (layout::render_stacking_table(&columns, &reports.iter().map(row).collect::<Vec<_>>()))
+        (layout::render_responsive_table(&columns, &reports.iter().map(row).collect::<Vec<_>>()))
     }
 }
 

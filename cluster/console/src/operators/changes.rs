@@ -8,7 +8,7 @@ use axum::response::Response;
 use fen_api::problems::name;
 use fen_api::{Client, wire};
 
-const RETURN_PATH: &str = "/console/nodes";
+const NODES_PAGE_PATH: &str = "/console/nodes";
 
 fn cluster_client_and_messages(form: &PostedForm) -> Result<(&Client, &'static Operators), Error> {
     let messages = &form.session.messages().operators;
@@ -20,7 +20,7 @@ fn cluster_client_and_messages(form: &PostedForm) -> Result<(&Client, &'static O
 }
 
 fn redirect_to_nodes_page(form: &PostedForm, flash: &str) -> Response {
-    redirect_with_flash(&form.session, RETURN_PATH, flash)
+    redirect_with_flash(&form.session, NODES_PAGE_PATH, flash)
 }
 
 pub(super) async fn drain_node(form: PostedForm) -> Result<Response, Error> {

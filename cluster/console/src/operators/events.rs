@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::i18n::Operators;
-use crate::layout::{self, TableColumn, render_stacking_table};
+use crate::layout::{self, TableColumn, render_responsive_table};
 use crate::session::Session;
 use axum::extract::Query;
 use fen_access::audit::format_timestamp;
@@ -13,9 +13,9 @@ use serde::Deserialize;
 use std::collections::BTreeSet;
 
 /// The maximum number of lines on the page.
-const LINES_MAX: usize = 300;
+const EVENTS_PER_PAGE_MAX: usize = 300;
 /// Identical events from several nodes within this window are merged.
-const MERGE_WINDOW_MS: u64 = 5_000;
+const EVENT_MERGE_WINDOW_MS: u64 = 5_000;
 
 #[derive(Deserialize)]
 pub(super) struct EventFilter {
@@ -57,7 +57,7 @@ pub(super) async fn events_page(
     let merged = merge_events_latest_first(&cluster_report, selected_kind);
     let columns =
         [messages.when, messages.kind, messages.description, messages.observed_by].map(TableColumn::Text);
-    let rows = merged.iter().take(LINES_MAX).map(|MergedEvent { event, observers }| {
+    let rows = merged.iter().take(EVENTS_PER_PAGE_MAX).map(|MergedEvent { event, observers }| {
         let at = format_timestamp(event.at_ms);
         vec![
             html! { (at.get(..19).unwrap_or(&at).replace('T', " ")) },
@@ -76,7 +76,7 @@ pub(super) async fn events_page(
                     aria-current=[(selected_kind == Some(kind)).then_some("true")] { (name(messages, kind)) }
             }
         }
-        div #events data-live { (render_stacking_table(&columns, &rows.collect::<Vec<_>>())) }
+        div #events data-live { (render_responsive_table(&columns, &rows.collect::<Vec<_>>())) }
     };
     Ok(layout::render_page(&session, messages.events, &body))
 }
@@ -94,8 +94,10 @@ fn merge_events_latest_first(
     all.sort_by_key(|(node, event)| (event.at_ms, *node));
     let mut merged: Vec<MergedEvent> = Vec::new();
     for (node, event) in all {
-        let recent =
-            merged.iter_mut().rev().take_while(|merged| event.at_ms - merged.event.at_ms <= MERGE_WINDOW_MS);
+        let recent = merged
+            .iter_mut()
+            .rev()
+            .take_while(|merged| event.at_ms - merged.event.at_ms <= EVENT_MERGE_WINDOW_MS);
         // If one node reports an event twice, it happened twice.
         let duplicate = recent
             .into_iter()

@@ -78,7 +78,7 @@ fn render_nodes_table(messages: &Operators, cluster_status: &ClusterStatus) -> M
             html! { span.day { (node.client_address) ", " } span.day { (node.peer_address) } },
         ]
     });
-    layout::render_stacking_table(&columns, &rows.collect::<Vec<_>>())
+    layout::render_responsive_table(&columns, &rows.collect::<Vec<_>>())
 }
 
 fn render_shards_table(messages: &Operators, cluster_status: &ClusterStatus) -> Markup {
@@ -109,7 +109,7 @@ fn render_shards_table(messages: &Operators, cluster_status: &ClusterStatus) -> 
             html! { @if group.group > 0 { (group.slots) } },
         ]
     });
-    layout::render_stacking_table(&columns, &rows.collect::<Vec<_>>())
+    layout::render_responsive_table(&columns, &rows.collect::<Vec<_>>())
 }
 
 fn format_node_ids(nodes: &[u64]) -> String {

@@ -4,7 +4,7 @@ use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
 use crate::error::Error;
 use crate::i18n::{Staff, fill};
-use crate::layout::{self, MessageSeverity, TableColumn, render_stacking_table};
+use crate::layout::{self, MessageSeverity, TableColumn, render_responsive_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
@@ -104,7 +104,7 @@ fn render_pending_proposal(session: &Session, view: &ProposalView) -> Markup {
             @if !view.effects.is_empty() { (render_proposal_effects(messages, &view.effects)) }
             @if principal == session.principal {
                 p.quiet { (messages.own_proposal) }
-                @if proposal.reason.is_empty() { (reason_form(session, proposal.id)) }
+                @if proposal.reason.is_empty() { (proposal_reason_form(session, proposal.id)) }
             }
             @if view.may_release { (layout::render_post_form(session, &action("release"), &approve_fields)) }
             @if view.may_withdraw {
@@ -115,7 +115,7 @@ fn render_pending_proposal(session: &Session, view: &ProposalView) -> Markup {
 }
 
 /// Renders a form that prompts the proposal's author for a reason.
-pub(crate) fn reason_form(session: &Session, proposal: u64) -> Markup {
+pub(crate) fn proposal_reason_form(session: &Session, proposal: u64) -> Markup {
     let messages = &session.messages().staff;
     let fields = html! {
         (layout::render_required_field(messages.reason, "reason", "text", ""))
@@ -134,7 +134,7 @@ fn render_proposal_effects(messages: &Staff, effects: &[ProposalEffect]) -> Mark
     let row = |effect: &ProposalEffect| {
         vec![html! { (effect.what) }, html! { (effect.before) }, html! { (effect.after) }]
     };
-    render_stacking_table(&columns, &effects.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(&columns, &effects.iter().map(row).collect::<Vec<_>>())
 }
 
 /// Truncates a timestamp such as `2026-03-02T09:30:00.123Z` to the minute.
@@ -161,7 +161,7 @@ fn render_closed_proposals(messages: &Staff, proposals: &[&ProposalView], now: u
             html! { (proposal.status_at(now)) @if let Some(reason) = reason { ": " (crate::i18n::rejection_field_and_message(reason).1) } },
         ]
     };
-    render_stacking_table(&columns, &proposals.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(&columns, &proposals.iter().map(row).collect::<Vec<_>>())
 }
 
 pub(super) async fn decide_proposal(Path((id, verb)): Path<(u64, String)>, form: PostedForm) -> PageResult {
@@ -213,7 +213,7 @@ pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResul
     operations.extend(
         Operation::ALL
             .iter()
-            .map(|operation| (operation.name().to_owned(), show::display_term(operation.name()))),
+            .map(|operation| (operation.name().to_owned(), show::localized_ledger_term(operation.name()))),
     );
     let body = html! {
         form method="get" action="/console/audit" {
@@ -258,12 +258,12 @@ fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Markup {
         vec![
             html! { (at) },
             html! { (entry.who) },
-            html! { (show::display_term(&entry.op)) },
+            html! { (show::localized_ledger_term(&entry.op)) },
             show::message_with_customer_names(&entry.about),
-            html! { (show::display_term(&entry.ended)) },
+            html! { (show::localized_ledger_term(&entry.ended)) },
             html! { (entry.why) },
             html! { (entry.node) },
         ]
     };
-    render_stacking_table(&columns, &lines.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(&columns, &lines.iter().map(row).collect::<Vec<_>>())
 }

@@ -12,7 +12,7 @@ use super::standing;
 use crate::charts::{self, Chart, Series};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
-use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_stacking_table};
+use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_responsive_table};
 use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
@@ -31,12 +31,12 @@ use std::time::{Duration, Instant};
 const STATEMENT_LINES_PER_PAGE: u32 = 50;
 
 /// The number of recent entries from which the chart is drawn.
-const CHART_ENTRIES: u32 = 2_000;
+const BALANCE_CHART_ENTRIES_MAX: u32 = 2_000;
 
 /// The number of entries whose requester is looked up per query, and the latency up to which such a query
 /// counts as cheap.
-const CALLERS_PER_QUERY: usize = 5;
-const CALLER_LOOKUP_BUDGET: Duration = Duration::from_millis(100);
+const REQUESTER_LOOKUPS_PER_QUERY: usize = 5;
+const REQUESTER_LOOKUP_TIME_BUDGET: Duration = Duration::from_millis(100);
 
 /// How long the page waits for the parties of its reservations.
 const RESERVATION_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
@@ -96,9 +96,8 @@ async fn load_account_view(
     let (account_state, statement_page, latest, agreed, today) = tokio::try_join!(
         session.query_ledger(move |connection| connection.account_position(account)),
         session.query_ledger(move |connection| connection.statement(request, page.after)),
-        session
-            .query_ledger(move |connection| connection
-                .statement(StatementQuery { limit: CHART_ENTRIES, ..request }, None)),
+        session.query_ledger(move |connection| connection
+            .statement(StatementQuery { limit: BALANCE_CHART_ENTRIES_MAX, ..request }, None)),
         session.query_ledger(move |connection| AccountAgreements::load(connection, account)),
         session.query_ledger(move |connection| Ok(connection.day_end_status()?.business_date)),
     )?;
@@ -119,10 +118,10 @@ fn look_up_opener_and_requesters(
 ) -> Result<OpenerAndRequesters, ConnectionError> {
     let opened_by = connection.opened_by(vec![account])?.pop().flatten();
     let mut requesters = Vec::new();
-    for batch in entries.chunks(CALLERS_PER_QUERY) {
+    for batch in entries.chunks(REQUESTER_LOOKUPS_PER_QUERY) {
         let started = Instant::now();
         requesters.extend(connection.requested_by(batch.to_vec())?);
-        if started.elapsed() > CALLER_LOOKUP_BUDGET {
+        if started.elapsed() > REQUESTER_LOOKUP_TIME_BUDGET {
             break;
         }
     }
@@ -357,7 +356,7 @@ fn render_reservations(session: &Session, view: &AccountView) -> Markup {
             super::payment_forms::render_post_and_void_forms(session, &format_id(pending.id.get())),
         ]
     });
-    html! { h2 { (strings.reservations) } (render_stacking_table(&columns, &rows.collect::<Vec<_>>())) }
+    html! { h2 { (strings.reservations) } (render_responsive_table(&columns, &rows.collect::<Vec<_>>())) }
 }
 
 fn period_form(strings: &Staff, account: &str, query: &PageQuery) -> Markup {
@@ -437,7 +436,7 @@ async fn render_statement(
     });
     let opening = statement.opening.map(|balances| money(ledger, signed_balance(is_asset, &balances)));
     Ok(html! {
-        (render_stacking_table(&columns, &rows.collect::<Vec<_>>()))
+        (render_responsive_table(&columns, &rows.collect::<Vec<_>>()))
         @if let Some(opening) = opening { p.quiet { (strings.opening) ": " (opening) } }
     })
 }

@@ -35,7 +35,7 @@ fn chart_of_accounts_or_notice() -> Result<Arc<Chart>, Markup> {
 }
 
 /// Separates a failed request to the ledger from a report that cannot be produced, whose reason the page shows.
-fn separate_connection_error<T>(
+fn propagate_connection_error<T>(
     result: Result<T, AccountingError>,
 ) -> Result<Result<T, AccountingError>, ConnectionError> {
     match result {

@@ -23,8 +23,8 @@ use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::agreement::{self, DepositResponse, HoldResponse, RuleResponse, SpendingRestrictions};
 use fen_workflows::files;
-use fen_workflows::formatting::{format_balance, format_id, format_input, parse_id};
-use fen_workflows::order::{self, CommandOutcome, short_number};
+use fen_workflows::formatting::{format_amount_for_input, format_balance, format_id, parse_id};
+use fen_workflows::order::{self, CommandOutcome, short_number_from_id};
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 
@@ -157,7 +157,7 @@ fn render_agreement_form(
         AgreementForm::CloseDeposit => html! { p.quiet { (strings.close_deposit_help) } },
         AgreementForm::Limit => html! {
             p.quiet { (strings.change_limit_help) }
-            (input.render_required_field(strings.limit, "limit", amount, &format_input(context.ledger, context.limit)))
+            (input.render_required_field(strings.limit, "limit", amount, &format_amount_for_input(context.ledger, context.limit)))
         },
         AgreementForm::Rule => render_spending_rule_fields(strings, context, input),
         AgreementForm::EndRule => html! { p.quiet { (strings.end_rule_help) } },
@@ -195,7 +195,7 @@ fn render_spending_rule_fields(
     let rule = context.agreed.purpose.rule.as_ref();
     let sum = |getter: fn(&RuleResponse) -> Option<fen_workflows::loan::MinorUnits<u128>>| {
         let minor = rule.and_then(getter).map(|minor| minor.0);
-        minor.map_or_else(String::new, |minor| format_input(context.ledger, minor))
+        minor.map_or_else(String::new, |minor| format_amount_for_input(context.ledger, minor))
     };
     let text = |getter: fn(&RuleResponse) -> Option<String>| rule.and_then(getter).unwrap_or_default();
     let amount = FieldKind::Amount(context.ledger);
@@ -393,7 +393,7 @@ impl AgreementRequest {
             }
             AgreementForm::Rule => AgreementAction::SetRule(Box::new(self.parse_spending_rule(ledger)?)),
             AgreementForm::Hold => AgreementAction::Hold {
-                reference: self.id("reference")?.unwrap_or_else(|| short_number(self.form)),
+                reference: self.id("reference")?.unwrap_or_else(|| short_number_from_id(self.form)),
                 amount: self.parse_optional_amount("amount", ledger)?.unwrap_or(Amount::MAX),
                 released_by: Vec::new(),
             },
@@ -449,7 +449,7 @@ impl AgreementRequest {
 }
 
 /// Returns a warning if the chosen term product would lock up the account's entire balance.
-async fn term_lock_warnings(posted: &PostedForm, number: u128) -> Result<Vec<Markup>, Error> {
+async fn full_balance_lockup_warnings(posted: &PostedForm, number: u128) -> Result<Vec<Markup>, Error> {
     let session = &posted.session;
     let products = deposit_products::cached_deposit_products(session).await;
     let chosen = products.iter().find(|product| product.product_id == posted.field_text("product_id"));
@@ -509,7 +509,7 @@ pub(super) async fn handle_agreement_form(
         return Ok(page);
     }
     if chosen == AgreementForm::OpenDeposit && !forms::is_confirmed(&posted) {
-        let warnings = term_lock_warnings(&posted, number).await?;
+        let warnings = full_balance_lockup_warnings(&posted, number).await?;
         let summary = if warnings.is_empty() {
             html! {}
         } else {

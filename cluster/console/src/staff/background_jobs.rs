@@ -71,8 +71,8 @@ fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// Takes the lock that is held while a file is registered. A process has one draft in the payment file
 /// directory, whichever listener or API submits the file.
 pub(super) fn lock_file_registration() -> MutexGuard<'static, ()> {
-    static DRAFT: Mutex<()> = Mutex::new(());
-    lock_ignoring_poison(&DRAFT)
+    static FILE_REGISTRATION_LOCK: Mutex<()> = Mutex::new(());
+    lock_ignoring_poison(&FILE_REGISTRATION_LOCK)
 }
 
 /// Returns a connection for jobs of many commands, each of which completes before the next starts.
@@ -85,7 +85,7 @@ fn sequential_connection(session: &Session) -> Arc<dyn Connection> {
 
 impl BackgroundJobs {
     /// Locks the record of submitted uploads, so that a form that is sent twice submits its file once.
-    pub(super) fn lock_submissions(&self) -> MutexGuard<'_, SubmittedUploads> {
+    pub(super) fn lock_submitted_uploads(&self) -> MutexGuard<'_, SubmittedUploads> {
         lock_ignoring_poison(&self.0.submitted)
     }
 

@@ -4,7 +4,7 @@ mod case;
 mod work_list;
 
 use super::{documents, show};
-use crate::components::{StatusTone, render_badge};
+use crate::components::{StatusColour, render_badge};
 use crate::i18n::MessageCatalog;
 use crate::route::{get, post};
 use crate::session::ConsoleState;
@@ -33,5 +33,5 @@ fn promise_state_badge(promise: &PaymentPromise) -> Markup {
         "replaced" => strings.promise_replaced,
         other => return show::status_badge(other),
     };
-    render_badge(StatusTone::from_status_name(&promise.state), text)
+    render_badge(StatusColour::from_status_name(&promise.state), text)
 }

@@ -9,7 +9,7 @@ use super::show::{self, parse_path_id};
 use super::{agreements, deposit_products, details, lending, microfinance, products};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
-use crate::layout::{self, TableColumn, render_stacking_table};
+use crate::layout::{self, TableColumn, render_responsive_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
@@ -23,7 +23,7 @@ use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
 use fen_workflows::formatting::{format_balance, format_id};
 use fen_workflows::loan::LoanResponse;
-use fen_workflows::order::{CommandOutcome, open_account, short_number};
+use fen_workflows::order::{CommandOutcome, open_account, short_number_from_id};
 use maud::{Markup, html};
 
 /// A customer's accounts, and their loans with each loan's ledger.
@@ -99,7 +99,7 @@ fn account_table(strings: &crate::i18n::Staff, accounts: &[Account]) -> Markup {
             html! { (unsigned_money(ledger, account.debits_pending.get())) },
         ]
     };
-    render_stacking_table(&columns, &accounts.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(&columns, &accounts.iter().map(row).collect::<Vec<_>>())
 }
 
 fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Markup {
@@ -132,7 +132,7 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
             } },
         ]
     };
-    render_stacking_table(&columns, &loans.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(&columns, &loans.iter().map(row).collect::<Vec<_>>())
 }
 
 /// The submitted fields for opening an account.
@@ -171,7 +171,7 @@ impl AccountOpeningForm {
             forms::parse_positive_amount(&self.limit, "limit", ledger)?
         };
         let mut number = match self.customer.map(u128::from) {
-            None => short_number(self.form),
+            None => short_number_from_id(self.form),
             Some(customer) => {
                 let has_first = connection.account(AccountId::new(customer))?.is_some();
                 customer << 64 | if has_first { 2 } else { 1 }
@@ -206,7 +206,7 @@ async fn duplicate_identity_warnings(
     details: &CustomerDetails,
     own_number: u64,
 ) -> Vec<Markup> {
-    const MATCHES_MAX: usize = 10;
+    const DUPLICATE_IDENTITIES_MAX: usize = 10;
     let plain = |text: &str| {
         text.chars().filter(|character| character.is_alphanumeric()).collect::<String>().to_lowercase()
     };
@@ -215,8 +215,11 @@ async fn duplicate_identity_warnings(
         return Vec::new();
     }
     let query = identity.clone();
-    let found =
-        session.query_customer_file(move |file| file.find_by_name(&query, MATCHES_MAX)).await.ok().flatten();
+    let found = session
+        .query_customer_file(move |file| file.find_by_name(&query, DUPLICATE_IDENTITIES_MAX))
+        .await
+        .ok()
+        .flatten();
     let duplicates = found.into_iter().flatten().filter(|found| {
         let mut numbers = found.details.get(DetailField::Identity).split([',', ';']);
         found.customer != own_number && numbers.any(|number| plain(number) == identity)
@@ -249,7 +252,7 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
         let warnings = duplicate_identity_warnings(
             session,
             details,
-            customer::customer_number(short_number(opening.form)),
+            customer::customer_number(short_number_from_id(opening.form)),
         )
         .await;
         let summary =
@@ -271,7 +274,7 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
             if let Some(details) = customer_details {
                 // The account already exists. If saving the name fails, it can be entered again on the
                 // customer page.
-                details::save(session, customer::customer_number(number), details).await?;
+                details::save_customer_details(session, customer::customer_number(number), details).await?;
             }
             let strings =
                 confirmation_message(&outcome, &fill!(strings.opened, account = show::name(number)));
@@ -292,7 +295,7 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
 }
 
 /// Renders the customers page before any search.
-pub(super) async fn start(session: Session) -> Markup {
-    let body = super::search::start(&session).await;
+pub(super) async fn customers_start_page(session: Session) -> Markup {
+    let body = super::search::render_customers_start(&session).await;
     layout::render_page(&session, session.messages().staff.customers, &body)
 }

@@ -134,7 +134,10 @@ fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
     }
 }
 
-pub(super) async fn close(Extension(jobs): Extension<BackgroundJobs>, posted: PostedForm) -> PageResult {
+pub(super) async fn start_day_end(
+    Extension(jobs): Extension<BackgroundJobs>,
+    posted: PostedForm,
+) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
     let today = session.query_ledger(|connection| connection.day_end_status()).await?.business_date;
     let reject = |error: &FormError| {
@@ -160,7 +163,7 @@ pub(super) async fn close(Extension(jobs): Extension<BackgroundJobs>, posted: Po
         ));
     }
     let directory = files::files_directory(session)?;
-    let rules = files::load_rules(&directory, "");
+    let rules = files::load_payment_file_rules(&directory, "");
     let rules = rules.map_err(|error| Error::bad_request(error.message))?;
     let message = if jobs.start_day_end_job(session, directory, rules, through) {
         strings.day_end_started

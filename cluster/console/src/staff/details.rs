@@ -56,7 +56,7 @@ pub(super) fn parse_details(posted: &PostedForm) -> Result<CustomerDetails, Form
 }
 
 /// Saves a customer's details. Returns a warning to show with the confirmation, if any.
-pub(super) async fn save(
+pub(super) async fn save_customer_details(
     session: &Session,
     customer: u64,
     details: CustomerDetails,
@@ -123,7 +123,7 @@ pub(super) async fn update_customer_details(
     }
     match parse_details(&posted) {
         Ok(details) => {
-            let warning = save(session, customer, details).await?;
+            let warning = save_customer_details(session, customer, details).await?;
             posted.mark_processed();
             Ok(redirect_with_flash(
                 session,

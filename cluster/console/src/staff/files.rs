@@ -29,9 +29,9 @@ use fen_access::{AccessDenial, Operation};
 use fen_book::AccountId;
 use fen_book::payment_files::{BatchEntry, BatchOrder, BatchState};
 use fen_connection::ConnectionError;
-use fen_customers::text_key;
+use fen_customers::payment_purpose_key;
 use fen_ledger::StatementLine;
-use fen_payments::file_store::{FileStoreError, format_sum};
+use fen_payments::file_store::{FileStoreError, format_registry_total};
 use fen_payments::run_at_low_priority;
 use fen_payments::uploads::UploadDirectory;
 use fen_payments::values::currency_code;
@@ -104,7 +104,7 @@ pub(super) async fn counterparties_and_purposes(
         let mut remittance_texts = PaymentFiles::new(connection, directory).remittance_store();
         let purposes = owned_lines.iter().map(|line| {
             payment_narrative(
-                remittance_texts.texts_for_line(line),
+                remittance_texts.remittance_for_statement_line(line),
                 line.transfer.credit_account_id == account,
             )
         });
@@ -112,7 +112,7 @@ pub(super) async fn counterparties_and_purposes(
     });
     // Manual payments store their purpose in the customer file. If the lookup fails, the statement has less
     // detail but is still correct.
-    let payments: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
+    let payments: Vec<u64> = lines.iter().map(|line| payment_purpose_key(line.transfer.id.get())).collect();
     let manual_purposes = session.query_customer_file(move |file| file.lookup_payment_purposes(&payments));
     let (file_purposes, manual_purposes) = tokio::join!(file_purposes, manual_purposes);
     let (file_purposes, manual_purposes) =
@@ -137,7 +137,10 @@ fn rule_set_choices(directory: &std::path::Path) -> Vec<(String, String)> {
 }
 
 /// Loads the bank's rule set with this name.
-pub(super) fn load_rules(directory: &std::path::Path, name: &str) -> Result<LoadedRules, FormError> {
+pub(super) fn load_payment_file_rules(
+    directory: &std::path::Path,
+    name: &str,
+) -> Result<LoadedRules, FormError> {
     let path = match name {
         "" => directory.join("rules.toml"),
         name if rule_set_choices(directory).iter().any(|(rule_name, _)| rule_name == name) => {
@@ -198,7 +201,7 @@ pub(super) fn render_files_table(session: &Session, entries: &[BatchEntry]) -> M
         let (file, progress) = (&entry.file, &entry.progress);
         vec![
             show::render_link(&format!("/console/files/{:x}", file.key), &file.message_id),
-            html! { (status_text(strings, entry)) },
+            html! { (format_file_status(strings, entry)) },
             html! { (count(file.items)) },
             html! { (count(progress.taken)) },
             html! { (count(progress.refused)) },
@@ -206,7 +209,7 @@ pub(super) fn render_files_table(session: &Session, entries: &[BatchEntry]) -> M
             html! { (file.submitted_by) },
         ]
     };
-    layout::render_stacking_table(&columns, &entries.iter().map(row).collect::<Vec<_>>())
+    layout::render_responsive_table(&columns, &entries.iter().map(row).collect::<Vec<_>>())
 }
 
 fn format_file_total(entry: &BatchEntry) -> String {
@@ -215,11 +218,11 @@ fn format_file_total(entry: &BatchEntry) -> String {
     if ledger == 0 {
         return String::new();
     }
-    format!("{} {}", decimal(&format_sum(file, file.sum)), currency_code(ledger))
+    format!("{} {}", decimal(&format_registry_total(file, file.sum)), currency_code(ledger))
 }
 
 /// Formats the status of a file.
-fn status_text(strings: &Staff, entry: &BatchEntry) -> String {
+fn format_file_status(strings: &Staff, entry: &BatchEntry) -> String {
     let (position, items) = (count(entry.progress.position), count(entry.file.items));
     match entry.state {
         BatchState::AwaitsRelease => strings.awaits_approval.to_owned(),
@@ -262,7 +265,7 @@ pub(super) async fn check_uploaded_file(posted: PostedForm) -> PageResult {
     let Some(upload) = posted.uploaded_file("file") else {
         return reject(&FormError::for_field("file", strings.no_file));
     };
-    let rules = match load_rules(&directory, posted.field_text("rules")) {
+    let rules = match load_payment_file_rules(&directory, posted.field_text("rules")) {
         Ok(rules) => rules,
         Err(error) => return reject(&error),
     };
@@ -286,7 +289,7 @@ pub(super) async fn check_uploaded_file(posted: PostedForm) -> PageResult {
     match checked.await? {
         Ok((check, payees)) => {
             let payee_check = payee_check::render_payee_name_mismatches(session, payees).await;
-            let submitted = check_result::SubmitParameters {
+            let submitted = check_result::FileSubmissionParameters {
                 upload: format!("{name:x}"),
                 rules: posted.field_text("rules"),
                 message_id: posted.field_text("message_id"),
@@ -330,7 +333,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
     };
     let upload_expired = |_| Error::bad_request(strings.upload_gone);
     let upload = u128::from_str_radix(posted.field_text("upload"), 16).map_err(upload_expired)?;
-    let rules = match load_rules(&directory, posted.field_text("rules")) {
+    let rules = match load_payment_file_rules(&directory, posted.field_text("rules")) {
         Ok(rules) => rules,
         Err(error) => return reject(error.message),
     };
@@ -343,7 +346,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
     let drafts = jobs.clone();
     let uploads = UploadDirectory::in_dir(&directory);
     let submitted = with_payment_files(session, directory.clone(), move |payment_files| {
-        let mut submitted = drafts.lock_submissions();
+        let mut submitted = drafts.lock_submitted_uploads();
         if let Some(entry) = submitted.get(upload) {
             return payment_files.reload_entry(entry).map(Some);
         }
@@ -354,7 +357,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
         let id = Some(id.as_str()).filter(|id| !id.is_empty());
         let _draft = lock_file_registration();
         let entered = payment_files
-            .submit_with_findings(&path, &rules, (&by, id), on_repeats)
+            .submit_with_check_result(&path, &rules, (&by, id), on_repeats)
             .map(|entered| entered.entry);
         match &entered {
             // A retry may succeed, so keep the upload.
@@ -437,7 +440,7 @@ pub(super) async fn file_page(
     let parties = render_parties_for_approval(&session, &entry).await?;
     let (file, progress) = (&entry.file, &entry.progress);
     let metrics = [
-        (strings.state, html! { (status_text(strings, &entry)) }),
+        (strings.state, html! { (format_file_status(strings, &entry)) }),
         (strings.items, html! { (count(file.items)) }),
         (
             strings.done,
@@ -445,7 +448,7 @@ pub(super) async fn file_page(
         ),
         (strings.rejected, html! { (count(progress.refused)) }),
         (strings.sum, html! { (format_file_total(&entry)) }),
-        (strings.moved, html! { (decimal(&format_sum(file, progress.taken_sum))) }),
+        (strings.moved, html! { (decimal(&format_registry_total(file, progress.taken_sum))) }),
     ];
     let body = html! {
         div #file data-live {
@@ -457,7 +460,7 @@ pub(super) async fn file_page(
             }
         }
         p.quiet {
-            (file.format) ", " (strings.submitted_by) " " (name_or_none(strings, &file.submitted_by))
+            (file.format) ", " (strings.submitted_by) " " (user_name_or_system(strings, &file.submitted_by))
             @if !entry.released_by.is_empty() { ", " (strings.approved_by) " " (entry.released_by) }
             @if !entry.cancelled_by.is_empty() { ", " (strings.cancelled_by) " " (entry.cancelled_by) }
             ", " (super::show::format_timestamp(entry.submitted_at.get()))
@@ -495,7 +498,7 @@ async fn render_parties_for_approval(session: &Session, entry: &BatchEntry) -> R
     Ok(html! { (payee_check) (parties::render_parties_section(session, found.as_ref())) })
 }
 
-fn name_or_none<'a>(strings: &'a Staff, name: &'a str) -> &'a str {
+fn user_name_or_system<'a>(strings: &'a Staff, name: &'a str) -> &'a str {
     if name.is_empty() { strings.system_user } else { name }
 }
 

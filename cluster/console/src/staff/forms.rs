@@ -164,7 +164,7 @@ impl<'a> FormInput<'a> {
     }
 
     /// Returns the submitted value of a field, or its initial value.
-    pub(super) fn submitted_or_initial(&self, name: &str, initial: &'a str) -> &'a str {
+    pub(super) fn submitted_or_initial_value(&self, name: &str, initial: &'a str) -> &'a str {
         self.rejected.map_or(initial, |(posted, _)| posted.field_text(name))
     }
 

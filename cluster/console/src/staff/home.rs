@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::i18n::fill;
 use crate::jobs::StaffJobFunction;
 use crate::layout::{
-    self, MessageSeverity, TableColumn, render_key_metrics, render_message, render_stacking_table,
+    self, MessageSeverity, TableColumn, render_key_metrics, render_message, render_responsive_table,
 };
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
@@ -35,7 +35,7 @@ const LISTED_LOANS_MAX: usize = 50;
 
 pub(super) async fn home_page(session: Session, query: PageQuery) -> PageResult {
     let labels = session.messages();
-    let Some(job) = StaffJobFunction::requested_or_default(&session, query_param(&query, "as")) else {
+    let Some(job) = StaffJobFunction::requested_or_default_job(&session, query_param(&query, "as")) else {
         return Ok(layout::render_page(
             &session,
             labels.frame.home,
@@ -49,11 +49,11 @@ pub(super) async fn home_page(session: Session, query: PageQuery) -> PageResult 
         StaffJobFunction::Supervisor => return redirect("/console/portfolio"),
         StaffJobFunction::Operator => crate::operators::render_overview(&session).await?,
         StaffJobFunction::Teller => render_teller_home(&session).await?,
-        StaffJobFunction::CreditOfficer => render_credit_home(&session).await?,
+        StaffJobFunction::CreditOfficer => render_credit_officer_home(&session).await?,
         StaffJobFunction::Accountant => render_accounting_home(&session).await?,
         StaffJobFunction::Files => render_payment_files(&session).await?,
     };
-    let body = html! { (StaffJobFunction::render_switcher(&session, job)) (body) };
+    let body = html! { (StaffJobFunction::render_job_function_switcher(&session, job)) (body) };
     Ok(layout::render_page(&session, labels.frame.home, &body).into_response())
 }
 
@@ -118,7 +118,7 @@ async fn render_teller_home(session: &Session) -> Result<Markup, Error> {
     })
 }
 
-async fn render_credit_home(session: &Session) -> Result<Markup, Error> {
+async fn render_credit_officer_home(session: &Session) -> Result<Markup, Error> {
     let labels = &session.messages().people;
     let pending = approvable_proposals(session).await?;
     let (overdue, applications) =
@@ -158,7 +158,7 @@ fn applications_table(session: &Session, applications: &[DecisionResponse]) -> M
             show::render_date_cell(decision.decided_on.as_deref().unwrap_or_default()),
         ]
     };
-    render_stacking_table(&columns, &applications.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(&columns, &applications.iter().map(row).collect::<Vec<_>>())
 }
 
 /// Returns the loans on the watch list, with the currency of each loan's account.
@@ -200,7 +200,7 @@ async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
     Ok(show::render_cached_aggregate("watched", &sum, |loans| {
         html! { @if !loans.is_empty() {
             h2 { (labels.watch_list) }
-            (render_stacking_table(&columns, &loans.iter().map(row).collect::<Vec<_>>()))
+            (render_responsive_table(&columns, &loans.iter().map(row).collect::<Vec<_>>()))
         } }
     }))
 }

@@ -18,7 +18,7 @@ use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::formatting::{format_balance, format_id, parse_id};
 use fen_workflows::loan::LoanResponse;
-use fen_workflows::order::{loan_number_in_slot, numbers_in_slot, submit_loan_event};
+use fen_workflows::order::{candidate_numbers_in_slot, loan_number_in_slot, submit_loan_event};
 use fen_workflows::{customer, files, first_day, input};
 use maud::{Markup, html};
 
@@ -46,7 +46,7 @@ pub(super) fn render_disbursement_form(
 ) -> Markup {
     let strings = &session.messages().staff;
     let initial = products.first().filter(|_| products.len() == 1).map_or("", |product| product.id.as_str());
-    let chosen = input.submitted_or_initial("product", initial);
+    let chosen = input.submitted_or_initial_value("product", initial);
     let is_listed = chosen.is_empty() || products.iter().any(|product| product.id == chosen);
     let rate_bases =
         [("year".to_owned(), strings.a_year.to_owned()), ("day".to_owned(), strings.a_day.to_owned())];
@@ -139,7 +139,8 @@ impl DisbursementRequest {
         let disburse = |loan: u128| submit_loan_event(connection, self.event, loan, self.on, action.clone());
         let (mut loan, mut outcome) = (free_id, disburse(free_id)?);
         // If the form was submitted before, its loan already exists under one of the ids that were skipped.
-        let mut skipped_ids = numbers_in_slot(account.id, self.event).take_while(|number| *number < free_id);
+        let mut skipped_ids =
+            candidate_numbers_in_slot(account.id, self.event).take_while(|number| *number < free_id);
         while outcome.status == "exists_with_different_loan_id"
             && let Some(other) = skipped_ids.next()
         {

@@ -7,7 +7,7 @@ use super::loan_view::{LoanWithCurrency, load_loan, next_due_date_and_amount};
 use super::microfinance;
 use super::show::{self, parse_path_id};
 use crate::charts::{self, Chart, Series};
-use crate::components::{StatusTone, render_badge, render_labelled_values};
+use crate::components::{StatusColour, render_badge, render_labelled_values};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
@@ -176,8 +176,8 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
             (show::loan_status_badge(loan)) " "
             @if loan.state != "active" && loan.days_past_due > 0 { (show::arrears_badge(loan.days_past_due)) " " }
             @if loan.class != "normal" { (show::status_badge(&loan.class)) " " }
-            (render_badge(StatusTone::Neutral, &fill!(strings.credit_stage, stage = loan.stage)))
-            @if loan.non_accrual { " " (render_badge(StatusTone::Neutral, strings.non_accrual)) }
+            (render_badge(StatusColour::Neutral, &fill!(strings.credit_stage, stage = loan.stage)))
+            @if loan.non_accrual { " " (render_badge(StatusColour::Neutral, strings.non_accrual)) }
         }
         (render_key_metrics(&metrics))
         (render_labelled_values(&terms))
@@ -296,17 +296,17 @@ fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
         let open = row.outstanding.total().0;
         let status = if open == 0 {
             render_badge(
-                if row.paid_late.total().0 > 0 { StatusTone::Neutral } else { StatusTone::Good },
+                if row.paid_late.total().0 > 0 { StatusColour::Neutral } else { StatusColour::Good },
                 payment_timeliness_label(strings, row),
             )
         } else if row.due_on < loan.as_of {
-            render_badge(StatusTone::Bad, strings.past_due)
+            render_badge(StatusColour::Bad, strings.past_due)
         } else {
             html! {}
         };
         let due = html! {
             (show::render_date_cell(&row.due_on)) " " (status)
-            @if row.kind != "instalment" { " " (show::display_term(&row.kind)) }
+            @if row.kind != "instalment" { " " (show::localized_ledger_term(&row.kind)) }
         };
         let head = [html! { (row.n) }, due];
         head.into_iter().chain(sums.iter().map(|sum| html! { (money(*ledger, sum(row).0)) })).collect()
@@ -350,14 +350,14 @@ fn render_event_timeline(
         let is_reversible = event.postings.first().is_some_and(is_first_posting_of_loan_event) && event.name != "reversed";
         vec![
             show::render_date_cell(&event.day),
-            html! { (show::display_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } },
+            html! { (show::localized_ledger_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } },
             html! { (amount.unwrap_or_default()) },
             render_postings(view.ledger, &event.postings),
             html! { (requesters.map_or("…", |names| show::requester_name(names.get(index).and_then(Option::as_deref)))) },
             html! { @if is_reversible && !is_reversed { (loan_actions::render_event_reversal_form(session, &view.loan, event.id)) } },
         ]
     });
-    layout::render_stacking_table(&columns, &rows.collect::<Vec<_>>())
+    layout::render_responsive_table(&columns, &rows.collect::<Vec<_>>())
 }
 
 /// Returns the loan component that a posting affects.
@@ -373,7 +373,7 @@ fn render_postings(ledger: u32, postings: &[Transfer]) -> Markup {
             @let sum = money(ledger, i128::try_from(posting.amount.get()).unwrap_or(i128::MAX));
             div {
                 @match (fen_ledger::control_role(debit), fen_ledger::control_role(credit)) {
-                    (Some(role), None) | (None, Some(role)) => { (posting_loan_component(debit, credit).unwrap_or(&show::display_term(role))) },
+                    (Some(role), None) | (None, Some(role)) => { (posting_loan_component(debit, credit).unwrap_or(&show::localized_ledger_term(role))) },
                     (Some(_), Some(_)) | (None, None) => { (show::account_with_holder(debit)) " → " (show::account_with_holder(credit)) },
                 }
                 " " (sum)
@@ -387,7 +387,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn chart_gives_equal_times_equal_widths() {
+    fn principal_chart_is_resampled_at_equal_time_intervals() {
         let changes = [("2026-01-01", 9), ("2026-01-02", 8), ("2026-12-31", 0)];
         let points = resample_at_equal_intervals(&changes.map(|(day, value)| (day.to_owned(), value)));
         let days: Vec<Day> = points.iter().filter_map(|(day, _)| Day::parse(day)).collect();

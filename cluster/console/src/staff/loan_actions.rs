@@ -188,7 +188,7 @@ fn render_loan_form(
             html! { (amount("")) (input.render_optional_field(strings.from_account, "from", FieldKind::Id, "")) }
         }
         LoanForm::Refund => {
-            html! { (amount(&fen_workflows::formatting::format_input(ledger, loan.overpaid.0.unsigned_abs()))) }
+            html! { (amount(&fen_workflows::formatting::format_amount_for_input(ledger, loan.overpaid.0.unsigned_abs()))) }
         }
         LoanForm::Charge => html! {
             (input.render_select(strings.kind, "kind", &kinds, "fee"))
@@ -399,7 +399,12 @@ impl LoanActionRequest {
             },
             LoanForm::Charge => {
                 let (due_on, amount) = (self.parse_optional_date("due_on")?, self.parse_amount(ledger)?);
-                input::charge_action(self.charge_kind()?, amount, due_on, self.parse_optional_date("on")?)
+                input::build_charge_action(
+                    self.charge_kind()?,
+                    amount,
+                    due_on,
+                    self.parse_optional_date("on")?,
+                )
             }
             LoanForm::Waive => {
                 let amount = self.parse_amount(ledger)?;

@@ -46,13 +46,14 @@ pub(super) fn url_with_query_changes(path: &str, query: &PageQuery, changes: &[(
     let kept = query.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let kept = kept.filter(|(name, _)| changes.iter().all(|(changed, _)| changed != name));
     let parameters = kept.chain(changes.iter().copied()).filter(|(_, value)| !value.is_empty());
-    let parameters: Vec<String> =
-        parameters.map(|(name, value)| format!("{}={}", encode(name), encode(value))).collect();
+    let parameters: Vec<String> = parameters
+        .map(|(name, value)| format!("{}={}", percent_encode(name), percent_encode(value)))
+        .collect();
     if parameters.is_empty() { path.to_owned() } else { format!("{path}?{}", parameters.join("&")) }
 }
 
 /// Percent-encodes a query parameter.
-fn encode(text: &str) -> String {
+fn percent_encode(text: &str) -> String {
     let mut out = String::new();
     for byte in text.bytes() {
         if byte.is_ascii_alphanumeric() || b"-._".contains(&byte) {
@@ -69,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_keep_and_encode_the_filter() {
+    fn urls_preserve_and_encode_the_loan_filter() {
         let pairs = [("after", "1"), ("branch", "北 &"), ("officer", "")];
         let query =
             axum::extract::Query(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).into());

@@ -5,7 +5,7 @@ mod commands;
 mod security;
 mod takings;
 
-pub(super) use actions::cover_policy_form;
+pub(super) use actions::provision_relief_policy_form;
 pub(super) use takings::{render_customer_takings_loans, takings_loan_page};
 
 use crate::route::{get, post};
@@ -14,7 +14,7 @@ use axum::Router;
 
 pub(super) fn routes() -> Router<ConsoleState> {
     Router::new()
-        .route("/console/loans/{loan}/security", get(security::loan_security_page))
-        .route("/console/accounts/{account}/security", get(security::account_security_page))
+        .route("/console/loans/{loan}/security", get(security::loan_collateral_page))
+        .route("/console/accounts/{account}/security", get(security::account_collateral_page))
         .route("/console/microfinance/{operation}", post(actions::submit))
 }

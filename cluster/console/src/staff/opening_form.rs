@@ -25,7 +25,7 @@ pub(super) async fn render_account_opening_form(
         @if customer.is_none() && session.customers.is_some() {
             (details::render_detail_fields(people, &CustomerDetails::default(), input))
         }
-        input type="hidden" name="customer" value=(input.submitted_or_initial("customer", customer.as_deref().unwrap_or_default()));
+        input type="hidden" name="customer" value=(input.submitted_or_initial_value("customer", customer.as_deref().unwrap_or_default()));
         (input.render_required_field(strings.currency, "currency", FieldKind::Text, "CNY"))
         @if !products.is_empty() { (input.render_select(people.deposit_product, "product_id", &products, "")) }
         // Only users who may set limits can grant an overdraft.

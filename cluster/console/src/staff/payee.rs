@@ -8,7 +8,7 @@ use crate::posted::PostedForm;
 use crate::session::Session;
 use fen_book::{Account, AccountFlags, AccountId};
 use fen_connection::{Connection, ConnectionError};
-use fen_customers::{CustomerRequest, text_key};
+use fen_customers::{CustomerRequest, payment_purpose_key};
 use fen_ledger::{Period, TransferSearch};
 use fen_terms::shown::currency;
 use fen_workflows::customer;
@@ -109,7 +109,10 @@ pub(super) async fn save_payment_purpose(
     if text.is_empty() {
         return Ok(());
     }
-    let request =
-        CustomerRequest::Explain { payment: text_key(payment), payer: customer::customer_number(from), text };
+    let request = CustomerRequest::Explain {
+        payment: payment_purpose_key(payment),
+        payer: customer::customer_number(from),
+        text,
+    };
     posted.session.query_customer_file(move |file| file.execute(request)).await.map(|_| ())
 }

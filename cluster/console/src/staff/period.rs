@@ -39,7 +39,7 @@ pub(super) fn render_close_month_form(
     html! { h2 { (strings.close_month) } (layout::render_post_form(session, "/console/periods", &fields)) }
 }
 
-pub(super) async fn close(posted: PostedForm) -> PageResult {
+pub(super) async fn close_accounting_period(posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().people);
     let invalid_date = || FormError::for_field("through", session.messages().staff.invalid_date);
     let through = forms::parse_optional_date(posted.field_text("through"), "through")

@@ -4,7 +4,7 @@
 use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
 use crate::charts::{self, Chart, Series};
-use crate::components::{StatusTone, render_badge, render_share_bar};
+use crate::components::{StatusColour, render_badge, render_share_bar};
 use crate::error::Error;
 use crate::i18n::Staff;
 use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
@@ -45,7 +45,7 @@ struct CurrencyTotals {
     vintages: BTreeMap<(i32, u32), Vintage>,
 }
 
-fn add_slice(sum: &mut Slice, other: &Slice) {
+fn add_portfolio_slice(sum: &mut Slice, other: &Slice) {
     sum.loans += other.loans;
     sum.principal += other.principal;
     sum.provision += other.provision;
@@ -55,13 +55,16 @@ impl CurrencyTotals {
     fn add_product(&mut self, product: &ProductPortfolio) {
         self.ledger = product.ledger.get();
         self.borrowers += product.borrowers;
-        add_slice(&mut self.open, &product.open);
-        add_slice(&mut self.written_off, &product.given_up);
+        add_portfolio_slice(&mut self.open, &product.open);
+        add_portfolio_slice(&mut self.written_off, &product.given_up);
         self.recovered += product.recovered;
         self.drawn += product.drawn;
         self.non_performing += product.non_performing();
-        self.classes.iter_mut().zip(&product.classes).for_each(|(sum, other)| add_slice(sum, other));
-        self.ageing.iter_mut().zip(&product.ageing).for_each(|(sum, other)| add_slice(sum, other));
+        self.classes
+            .iter_mut()
+            .zip(&product.classes)
+            .for_each(|(sum, other)| add_portfolio_slice(sum, other));
+        self.ageing.iter_mut().zip(&product.ageing).for_each(|(sum, other)| add_portfolio_slice(sum, other));
         for (month, vintage) in &product.vintages {
             let sum = self.vintages.entry(*month).or_default();
             sum.loans += vintage.loans;
@@ -134,7 +137,7 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
                 let principal = money(ledger, slice.principal.get());
                 vec![
                     html! { (currency(ledger)) },
-                    render_badge(StatusTone::of_days_past_due(*days), &show::display_term(name)),
+                    render_badge(StatusColour::of_days_past_due(*days), &show::localized_ledger_term(name)),
                     html! { (count(slice.loans)) },
                     html! { (principal) },
                 ]
@@ -208,25 +211,25 @@ fn render_totals(strings: &Staff, totals: &CurrencyTotals) -> Markup {
         (strings.recovered, money(totals.recovered)),
         (strings.drawn, money(totals.drawn)),
     ];
-    let ageing = AGEING.map(|(name, days)| (name, StatusTone::of_days_past_due(days)));
-    let classes = Class::ALL.map(|class| (class.name(), StatusTone::from_status_name(class.name())));
+    let ageing = AGEING.map(|(name, days)| (name, StatusColour::of_days_past_due(days)));
+    let classes = Class::ALL.map(|class| (class.name(), StatusColour::from_status_name(class.name())));
     html! {
         h2 { (currency(ledger)) }
         (render_key_metrics(&metrics))
         div.pair {
-            (render_slice_table(strings, ledger, (strings.ageing, strings.days_past_due_column), &ageing, &totals.ageing))
-        (render_slice_table(strings, ledger, (strings.classes, strings.class), &classes, &totals.classes))
+            (render_portfolio_breakdown(strings, ledger, (strings.ageing, strings.days_past_due_column), &ageing, &totals.ageing))
+        (render_portfolio_breakdown(strings, ledger, (strings.classes, strings.class), &classes, &totals.classes))
         }
         (render_vintages(strings, totals))
     }
 }
 
 /// Renders loans by age or class, with each group's share of the principal as a bar in the group's colour.
-fn render_slice_table(
+fn render_portfolio_breakdown(
     strings: &Staff,
     ledger: u32,
     (title, head): (&str, &str),
-    groups: &[(&str, StatusTone)],
+    groups: &[(&str, StatusColour)],
     slices: &[Slice],
 ) -> Markup {
     let columns = [
@@ -239,7 +242,7 @@ fn render_slice_table(
     let total: i128 = slices.iter().map(|slice| slice.principal.get()).sum();
     let rows = groups.iter().zip(slices).map(|((name, tone), slice)| {
         vec![
-            render_badge(*tone, &show::display_term(name)),
+            render_badge(*tone, &show::localized_ledger_term(name)),
             html! { (count(slice.loans)) },
             html! { (money(ledger, slice.principal.get())) },
             html! { (format_percentage(slice.principal.get(), total)) (render_share_bar(*tone, slice.principal.get(), total)) },

@@ -4,7 +4,7 @@ use super::forms::PageResult;
 use super::show::{self, PageQuery, parse_path_id, query_param};
 use crate::bank_settings::BankSettings;
 use crate::charts::{self, Chart, Series};
-use crate::components::{StatusTone, render_badge, render_toolbar};
+use crate::components::{StatusColour, render_badge, render_toolbar};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, Staff, fill};
 use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
@@ -18,7 +18,7 @@ use fen_terms::shown::{currency, decimal, money, unsigned_money};
 use fen_terms::{
     Accrual, Amortisation, Currency, DayCount, InterestMethod, Money, Schedule, Terms, schedule,
 };
-use fen_workflows::formatting::{format_id, format_input};
+use fen_workflows::formatting::{format_amount_for_input, format_id};
 use fen_workflows::loan::annual_cost;
 use maud::{Markup, html};
 use serde_json::{Map, Value, json};
@@ -152,15 +152,15 @@ pub(super) async fn products_page(session: Session) -> PageResult {
             html! { (format_amount_range(strings, product)) },
             html! { (format_rates(strings, product)) },
             html! { (format_period_range(strings, product)) },
-            html! { (show::display_term(product_text_field(product, "amortisation"))) },
-            html! { @if product["stopped"] == json!(true) { (render_badge(StatusTone::Neutral, strings.stopped)) } @else { (render_badge(StatusTone::Good, strings.offered)) } },
+            html! { (show::localized_ledger_term(product_text_field(product, "amortisation"))) },
+            html! { @if product["stopped"] == json!(true) { (render_badge(StatusColour::Neutral, strings.stopped)) } @else { (render_badge(StatusColour::Good, strings.offered)) } },
         ]
     };
     let body = html! {
         (show::render_settings_errors())
         (render_toolbar(&[("/console/schedule".to_owned(), strings.calculator)]))
         (show::render_cached_aggregate("products", &products, |products| {
-            layout::render_stacking_table(&columns, &products.iter().map(row).collect::<Vec<_>>())
+            layout::render_responsive_table(&columns, &products.iter().map(row).collect::<Vec<_>>())
         }))
     };
     Ok(layout::render_page(&session, strings.products, &body).into_response())
@@ -196,11 +196,14 @@ pub(super) async fn product_page(
     let ledger = product_ledger_code(&product);
     let columns = [TableColumn::Text(strings.term), TableColumn::Text(strings.setting)];
     let row = |(name, value): &(&String, &Value)| {
-        vec![html! { (show::display_term(name)) }, html! { (format_product_term_value(ledger, name, value)) }]
+        vec![
+            html! { (show::localized_ledger_term(name)) },
+            html! { (format_product_term_value(ledger, name, value)) },
+        ]
     };
     let (by_default, specified): (Vec<_>, Vec<_>) =
         terms.into_iter().partition(|(name, _)| defaults.contains(&name.as_str()));
-    let open: Vec<String> = open.iter().map(|name| show::display_term(name)).collect();
+    let open: Vec<String> = open.iter().map(|name| show::localized_ledger_term(name)).collect();
     let body = html! {
         p { (build_product_choice(strings, &product).terms) ". " (strings.version) " " (product["product_version"]) }
         (render_toolbar(&[
@@ -241,7 +244,7 @@ fn format_product_term_value(ledger: u32, name: &str, value: &Value) -> String {
             format!("{text} %")
         }
         Value::Bool(flag) => (if *flag { strings.yes } else { strings.no }).to_owned(),
-        Value::String(text) => show::display_term(text),
+        Value::String(text) => show::localized_ledger_term(text),
         Value::Array(items) => items
             .iter()
             .map(|item| format_product_term_value(ledger, name, item))
@@ -249,7 +252,11 @@ fn format_product_term_value(ledger: u32, name: &str, value: &Value) -> String {
             .join(", "),
         Value::Object(fields) => {
             let fields = fields.iter().map(|(name, value)| {
-                format!("{}: {}", show::display_term(name), format_product_term_value(ledger, name, value))
+                format!(
+                    "{}: {}",
+                    show::localized_ledger_term(name),
+                    format_product_term_value(ledger, name, value)
+                )
             });
             fields.collect::<Vec<_>>().join(", ")
         }
@@ -293,7 +300,7 @@ fn calculator_field_values(
             "periods" if product["periods"].is_null() => product["periods_max"].clone(),
             "principal" => {
                 let minor = product["amount_max"].as_str()?.parse().ok()?;
-                Value::from(format_input(product_ledger_code(product), minor))
+                Value::from(format_amount_for_input(product_ledger_code(product), minor))
             }
             _ => product[name].clone(),
         };
@@ -383,7 +390,7 @@ pub(super) async fn calculator_page(session: Session, query: PageQuery) -> PageR
         (calculator_form(strings, &fields, query_param(&query, "product")))
         @match &calculated {
             Ok((terms, currency, found)) => (render_calculated_schedule(strings, terms, *currency, found)),
-            Err((field, reason)) => (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { b { (show::display_term(field)) } ": " (reason) } })),
+            Err((field, reason)) => (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { b { (show::localized_ledger_term(field)) } ": " (reason) } })),
         }
     };
     Ok(layout::render_page(&session, strings.calculator, &body).into_response())
@@ -394,7 +401,7 @@ fn calculator_form(strings: &Staff, fields: &[(&'static str, String)], product: 
         fields.iter().find(|(field_name, _)| *field_name == name).map_or("", |(_, text)| text.as_str())
     };
     let options = |names: Vec<&str>| -> Vec<(String, String)> {
-        names.into_iter().map(|name| (name.to_owned(), show::display_term(name))).collect()
+        names.into_iter().map(|name| (name.to_owned(), show::localized_ledger_term(name))).collect()
     };
     let choice = |label: &str, name: &str, names: Vec<&str>| {
         layout::render_select(label, name, &options(names), text(name))

@@ -146,7 +146,7 @@ fn group_name(by: GroupBy, group: &str) -> String {
 }
 
 /// Returns the display name of an ageing bucket, or of the way in which a loan left the portfolio.
-fn bucket_name(name: &str) -> String {
+fn ageing_bucket_label(name: &str) -> String {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let text = match name {
         "current" => strings.bucket_current,
@@ -196,7 +196,7 @@ fn format_basis_points_as_percent(value: i128) -> String {
 }
 
 /// Returns the date of a row: its month-end, or else the business date.
-fn row_date(month_end: Option<Day>, today: Option<Day>) -> String {
+fn report_row_date(month_end: Option<Day>, today: Option<Day>) -> String {
     month_end.or(today).map(|day| day.to_string()).unwrap_or_default()
 }
 

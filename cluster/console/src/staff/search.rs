@@ -6,29 +6,29 @@ use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
 use crate::error::Error;
 use crate::i18n::fill;
-use crate::layout::{self, TableColumn, render_stacking_table};
+use crate::layout::{self, TableColumn, render_responsive_table};
 use crate::session::Session;
 use axum::response::{IntoResponse, Redirect};
 use fen_access::role::Permission;
 use fen_book::payment_files::BatchEntry;
 use fen_book::{Account, AccountId, Transfer, TransferId};
 use fen_connection::{Connection, ConnectionError};
-use fen_customers::{CustomerMatches, DetailField, FoundCustomer};
+use fen_customers::{CustomerMatches, CustomerSearchHit, DetailField};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Direction, Period, TransferSearch};
 use fen_payments::texts::{RemittanceInfo, SearchCursor, SearchTerms};
 use fen_terms::shown::currency;
 use fen_workflows::customer;
-use fen_workflows::files::{PaymentFiles, on_one_line};
+use fen_workflows::files::{PaymentFiles, to_single_line};
 use fen_workflows::formatting::{format_balance, format_id};
 use maud::{Markup, html};
 use std::cmp::Reverse;
 
 /// The maximum number of customers displayed.
-const CUSTOMERS_MAX: usize = 50;
+const CUSTOMER_RESULTS_MAX: usize = 50;
 
 /// The maximum number of references displayed.
-const REFERENCES_MAX: u32 = 50;
+const REFERENCE_RESULTS_MAX: u32 = 50;
 
 /// The results of a search.
 #[derive(Default)]
@@ -65,7 +65,7 @@ fn search_by_id(
     found.transfer = connection.transfer(TransferId::new(number))?;
     let search = TransferSearch {
         user_data_128: Bounds::only(number),
-        limit: REFERENCES_MAX,
+        limit: REFERENCE_RESULTS_MAX,
         direction: Direction::NewestFirst,
         ..TransferSearch::default()
     };
@@ -132,7 +132,7 @@ pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResul
         RemittanceMatches::default()
     };
     let is_empty = found.is_empty() && customers.is_empty() && text_matches.payments.is_empty();
-    let search_form = if is_empty { Some(start(&session).await) } else { None };
+    let search_form = if is_empty { Some(render_customers_start(&session).await) } else { None };
     let body = html! {
         @if !shards.is_empty() { p { (fill!(strings.search_is_incomplete, shards)) } }
         @if is_empty { p { (strings.no_results) } }
@@ -154,24 +154,24 @@ pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResul
 /// Finds customers by words in their name or by number. Returns none if the customer file does not respond.
 async fn search_customers(session: &Session, text: &str) -> CustomerMatches {
     let text = text.to_owned();
-    let found = session.query_customer_file(move |file| file.search(&text, CUSTOMERS_MAX)).await;
+    let found = session.query_customer_file(move |file| file.search(&text, CUSTOMER_RESULTS_MAX)).await;
     found.ok().flatten().unwrap_or_default()
 }
 
-fn customers_table(session: &Session, customers: &[FoundCustomer]) -> Markup {
+fn customers_table(session: &Session, customers: &[CustomerSearchHit]) -> Markup {
     let strings = &session.messages().people;
     let fields = [DetailField::OtherName, DetailField::Identity, DetailField::Phone, DetailField::Address];
     let columns = [strings.name, strings.number]
         .into_iter()
         .chain(fields.map(|field| details::field_label(strings, field)));
     let columns: Vec<TableColumn<'_>> = columns.map(TableColumn::Text).collect();
-    let row = |found: &FoundCustomer| {
+    let row = |found: &CustomerSearchHit| {
         let page = format!("/console/customers/{}", found.customer);
         let name = show::render_link(&page, found.details.get(DetailField::Name));
         let texts = fields.map(|field| html! { (found.details.get(field)) });
         [name, html! { (found.customer) }].into_iter().chain(texts).collect()
     };
-    render_stacking_table(&columns, &customers.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(&columns, &customers.iter().map(row).collect::<Vec<_>>())
 }
 
 /// Matching payments with their remittance texts.
@@ -209,7 +209,7 @@ fn remittance_line(remittance: &RemittanceInfo) -> String {
     let texts = &remittance.texts;
     let names = [&texts.debtor.name, &texts.creditor.name].into_iter();
     let all = names.chain(&texts.remittance).chain([&texts.reference, &remittance.end_to_end_id]);
-    on_one_line(&all.filter(|text| !text.is_empty()).map(String::as_str).collect::<Vec<_>>().join(", "))
+    to_single_line(&all.filter(|text| !text.is_empty()).map(String::as_str).collect::<Vec<_>>().join(", "))
 }
 
 fn render_text_matches(session: &Session, payments: &[(Transfer, String)]) -> Markup {
@@ -230,11 +230,11 @@ fn render_text_matches(session: &Session, payments: &[(Transfer, String)]) -> Ma
             html! { (show::money(transfer.ledger.get(), transfer.amount.get())) },
         ]
     };
-    render_stacking_table(&columns, &payments.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(&columns, &payments.iter().map(row).collect::<Vec<_>>())
 }
 
 /// Renders the customers page before any search.
-pub(super) async fn start(session: &Session) -> Markup {
+pub(super) async fn render_customers_start(session: &Session) -> Markup {
     let strings = &session.messages().staff;
     let opening =
         super::opening_form::render_account_opening_form(session, None, super::forms::FormInput::default())
@@ -255,7 +255,7 @@ fn render_search_results(session: &Session, found: &SearchResults) -> Markup {
     html! {
         @if !accounts.is_empty() {
             h2 { (strings.accounts) }
-            (render_stacking_table(&[TableColumn::Text(strings.customer), TableColumn::Text(strings.account), TableColumn::Number(strings.balance),
+            (render_responsive_table(&[TableColumn::Text(strings.customer), TableColumn::Text(strings.account), TableColumn::Number(strings.balance),
                 TableColumn::Text(strings.currency)], &accounts))
         }
         @if let Some(loan) = found.loan { h2 { (strings.loan) } p { (show::loan_link(loan)) } }
@@ -294,5 +294,5 @@ pub(super) fn render_transfers_table(session: &Session, transfers: &[Transfer]) 
             html! { (show::money(transfer.ledger.get(), transfer.amount.get())) },
         ]
     };
-    render_stacking_table(&columns, &transfers.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(&columns, &transfers.iter().map(row).collect::<Vec<_>>())
 }

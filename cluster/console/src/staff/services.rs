@@ -8,7 +8,7 @@
 pub mod general_ledger;
 
 use super::background_jobs::lock_file_registration;
-use super::files::load_rules;
+use super::files::load_payment_file_rules;
 use crate::host::User;
 use fen_access::role::Permission;
 use fen_api::Network;
@@ -32,7 +32,7 @@ pub use fen_paper::{DocumentFormat, Language};
 pub use fen_workflows::files::{DuplicatePolicy, ReportFormat};
 
 /// Held while a file is executed, so that a retried request waits for the first.
-static EXECUTION: Mutex<()> = Mutex::new(());
+static FILE_EXECUTION_LOCK: Mutex<()> = Mutex::new(());
 
 /// The reason why a workflow failed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -219,8 +219,8 @@ impl UserWorkflows {
         duplicates: DuplicatePolicy,
     ) -> Result<BatchEntry, ServiceError> {
         let directory = self.directory()?;
-        let rules =
-            load_rules(directory, rules).map_err(|error| ServiceError::invalid_request(error.message))?;
+        let rules = load_payment_file_rules(directory, rules)
+            .map_err(|error| ServiceError::invalid_request(error.message))?;
         let (uploads, name) = (UploadDirectory::in_dir(directory), new_id());
         let (books, by) = (&*self.user.books, self.user.principal.as_str());
         let submitted = run_at_low_priority(|| {
@@ -228,7 +228,7 @@ impl UserWorkflows {
             let path = uploads
                 .store(name, content)
                 .map_err(|error| FileStoreError::Io(uploads.path(name), error))?;
-            PaymentFiles::new(books, directory).submit_with_findings(
+            PaymentFiles::new(books, directory).submit_with_check_result(
                 &path,
                 &rules,
                 (by, message_id),
@@ -274,7 +274,7 @@ impl UserWorkflows {
             None => self.user.books.clone(),
         };
         let executed = run_at_low_priority(|| {
-            let _execution = EXECUTION.lock().unwrap_or_else(PoisonError::into_inner);
+            let _execution = FILE_EXECUTION_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
             let files = PaymentFiles::new(&*connection, directory);
             files.execute_due_items(&files.reload_entry(entry)?)?;
             files.reload_entry(entry)

@@ -1,7 +1,7 @@
 //! Renders accounts, transfers, loans and dates, with links to their pages.
 
 use crate::bank_settings::BankSettings;
-use crate::components::{StatusTone, render_badge};
+use crate::components::{StatusColour, render_badge};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, MessageSeverity};
@@ -14,7 +14,7 @@ use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::customer;
 pub(super) use fen_workflows::formatting::format_money as money;
-use fen_workflows::formatting::{format_balance, format_id, has_user_id, parse_id};
+use fen_workflows::formatting::{format_balance, format_id, is_user_visible_id, parse_id};
 use fen_workflows::interbank;
 use fen_workflows::language::localize_term;
 use fen_workflows::loan::LoanResponse;
@@ -22,7 +22,7 @@ use maud::{Markup, html};
 use std::collections::BTreeMap;
 
 /// The highest account suffix that gets a short name.
-const SHORT_SUFFIX_MAX: u128 = 999_999;
+const SHORT_NAME_ACCOUNT_SUFFIX_MAX: u128 = 999_999;
 
 /// The holder name for accounts whose ids have all ones in the upper half.
 const BANK_HOLDER_NAME: &str = "bank";
@@ -66,7 +66,7 @@ pub(super) fn name(account: u128) -> String {
     if customer == u128::from(u64::MAX) {
         return format!("{BANK_HOLDER_NAME}/{suffix}");
     }
-    if customer > 0 && (1..=SHORT_SUFFIX_MAX).contains(&suffix) {
+    if customer > 0 && (1..=SHORT_NAME_ACCOUNT_SUFFIX_MAX).contains(&suffix) {
         format!("{customer}/{suffix}")
     } else {
         format_id(account)
@@ -137,7 +137,7 @@ pub(super) fn message_with_customer_names(message: &str) -> Markup {
 /// Renders an account without its holder's name, for contexts in which the holder is obvious.
 pub(super) fn account_link(account: AccountId) -> Markup {
     match fen_ledger::control_role(account).or(fen_ledger::deposit_role(account)) {
-        Some(role) => html! { (display_term(role)) },
+        Some(role) => html! { (localized_ledger_term(role)) },
         None => render_link(&format!("/console/accounts/{}", format_id(account.get())), &name(account.get())),
     }
 }
@@ -172,7 +172,7 @@ pub(super) fn render_settings_errors() -> Markup {
 
 /// Renders a risk class or another status of the API as a badge.
 pub(super) fn status_badge(name: &str) -> Markup {
-    render_badge(StatusTone::from_status_name(name), &display_term(name))
+    render_badge(StatusColour::from_status_name(name), &localized_ledger_term(name))
 }
 
 /// Renders the days past due as a badge.
@@ -183,7 +183,7 @@ pub(super) fn arrears_badge(days_past_due: u32) -> Markup {
         1 => strings.one_day_past_due.to_owned(),
         _ => fill!(strings.days_past_due, days_past_due),
     };
-    render_badge(StatusTone::of_days_past_due(days_past_due), &text)
+    render_badge(StatusColour::of_days_past_due(days_past_due), &text)
 }
 
 /// Renders a loan's status as a badge: its arrears while it is active, and otherwise its state.
@@ -206,7 +206,7 @@ pub(super) fn transfer_link(transfer: &Transfer) -> Markup {
     let sum = money(transfer.ledger.get(), transfer.amount.get());
     let label = format!("{short}: {} {sum}, {}", strings.payment, format_timestamp(transfer.timestamp.get()));
     html! {
-        @if has_user_id(transfer.id) {
+        @if is_user_visible_id(transfer.id) {
             a href=(format!("/console/transfers/{name}")) title=(name) aria-label=(label) { (short) }
         }
     }
@@ -254,7 +254,7 @@ pub(super) fn render_cached_aggregate<T>(
 }
 
 /// Translates a ledger term for display: `special_mention` becomes `special mention` or `关注`.
-pub(super) fn display_term(name: &str) -> String {
+pub(super) fn localized_ledger_term(name: &str) -> String {
     localize_term(MessageCatalog::current().language, name)
 }
 
@@ -265,7 +265,7 @@ pub(super) fn format_loan_price(loan: &LoanResponse) -> String {
     let per = match per.as_str() {
         "year" => strings.a_year.to_owned(),
         "day" => strings.a_day.to_owned(),
-        other => display_term(other),
+        other => localized_ledger_term(other),
     };
     let cost = loan.annual_cost.as_ref();
     let cost = cost.map(|cost| fill!(strings.with_all_costs, cost));
@@ -275,9 +275,10 @@ pub(super) fn format_loan_price(loan: &LoanResponse) -> String {
 /// Describes a card payment or a payment with another bank. The latter links to its page, if the address is known.
 fn describe_external_payment(transfer: &Transfer) -> Option<Markup> {
     let Some((name, payment)) = interbank::describe_interbank_payment(transfer) else {
-        return interbank::describe_card_payment(transfer).map(|name| html! { (display_term(name)) });
+        return interbank::describe_card_payment(transfer)
+            .map(|name| html! { (localized_ledger_term(name)) });
     };
-    let (text, settings) = (format!("{} {payment}", display_term(name)), BankSettings::current());
+    let (text, settings) = (format!("{} {payment}", localized_ledger_term(name)), BankSettings::current());
     let linked = settings.interbank_url().map(|url| render_link(&format!("{url}/payments/{payment}"), &text));
     Some(linked.unwrap_or_else(|| html! { (text) }))
 }
@@ -305,16 +306,16 @@ pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
             .into_iter()
             .find_map(loan_component_label);
         html! {
-            (strings.loan) " " (loan_link(transfer.user_data_128)) " " (display_term(event))
+            (strings.loan) " " (loan_link(transfer.user_data_128)) " " (localized_ledger_term(event))
             @if let Some(paid_component) = paid_component { ": " (paid_component) }
         }
     } else if let Some(posting) = fen_ledger::deposit_posting(transfer) {
         let paid_component = [transfer.debit_account_id, transfer.credit_account_id]
             .into_iter()
             .find_map(loan_component_label);
-        html! { (display_term(posting)) @if let Some(paid_component) = paid_component { ": " (paid_component) } }
+        html! { (localized_ledger_term(posting)) @if let Some(paid_component) = paid_component { ": " (paid_component) } }
     } else if let Some(event) = fen_ledger::receivable_posting(transfer) {
-        html! { (strings.receivable) " " (format_id(transfer.user_data_128)) " " (display_term(event)) }
+        html! { (strings.receivable) " " (format_id(transfer.user_data_128)) " " (localized_ledger_term(event)) }
     } else {
         html! { (strings.payment) @if transfer.code.get() != 1 { ", " (strings.code) " " (transfer.code) } }
     }

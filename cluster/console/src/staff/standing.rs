@@ -6,7 +6,7 @@ use super::payee;
 use super::show::{self, parse_path_id};
 use crate::error::Error;
 use crate::i18n::{People, fill};
-use crate::layout::{self, TableColumn, render_stacking_table};
+use crate::layout::{self, TableColumn, render_responsive_table};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
@@ -17,8 +17,8 @@ use fen_payments::uploads::UploadDirectory;
 use fen_terms::shown::currency;
 use fen_terms::{Day, Period, PeriodUnit};
 use fen_workflows::files::{PaymentFilesError, Recurrence};
-use fen_workflows::formatting::{format_id, format_input};
-use fen_workflows::order::short_number;
+use fen_workflows::formatting::{format_amount_for_input, format_id};
+use fen_workflows::order::short_number_from_id;
 use maud::{Markup, html};
 use serde_json::json;
 
@@ -93,7 +93,7 @@ pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]
             html! { @if may_create_standing_instructions(session) { (layout::render_post_form(session, &action, &cancel)) } },
         ]
     };
-    html! { h2 { (labels.standing_instructions) } (render_stacking_table(&columns, &instructions.iter().map(row).collect::<Vec<_>>())) }
+    html! { h2 { (labels.standing_instructions) } (render_responsive_table(&columns, &instructions.iter().map(row).collect::<Vec<_>>())) }
 }
 
 pub(super) fn render_standing_order_form(
@@ -126,10 +126,10 @@ fn build_standing_order_item(
 ) -> Result<(String, Recurrence), FormError> {
     let ledger: u32 = posted.parse_number("ledger").unwrap_or(0);
     let amount = forms::parse_positive_amount(posted.field_text("amount"), "amount", ledger)?;
-    let name = format!("SI-{}", short_number(posted.id().unwrap_or_default()));
+    let name = format!("SI-{}", short_number_from_id(posted.id().unwrap_or_default()));
     let header = json!({"message_id": name, "initiator": "console"});
     let item = json!({"id": name, "act": "transfer", "debit_account": from.to_string(), "credit_account": to.to_string(),
-        "amount": format_input(ledger, amount), "currency": currency(ledger), "remittance": posted.field_text("purpose")});
+        "amount": format_amount_for_input(ledger, amount), "currency": currency(ledger), "remittance": posted.field_text("purpose")});
     let frequency =
         FREQUENCIES.iter().find(|(name, ..)| *name == posted.field_text("every")).unwrap_or(&FREQUENCIES[0]);
     let recurring = Recurrence {
@@ -141,7 +141,7 @@ fn build_standing_order_item(
     Ok((format!("{header}\n{item}\n"), recurring))
 }
 
-pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> PageResult {
+pub(super) async fn create_standing_order(Path(account): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().people);
     let (from, name) = (parse_path_id(&account)?, posted.id()?);
     let back_url = format!("/console/accounts/{}", format_id(from));
@@ -159,8 +159,8 @@ pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> P
         Err(invalid) => return reject(&invalid).await,
     };
     let directory = files::files_directory(session)?;
-    let import_rules =
-        files::load_rules(&directory, "").map_err(|invalid| Error::bad_request(invalid.message))?;
+    let import_rules = files::load_payment_file_rules(&directory, "")
+        .map_err(|invalid| Error::bad_request(invalid.message))?;
     let uploads = UploadDirectory::in_dir(&directory);
     let from_day = recurring.from.map(|day: Day| day.to_string());
     let result = with_payment_files(session, directory, move |bank| {
@@ -168,7 +168,7 @@ pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> P
         let path = path.map_err(|error| {
             PaymentFilesError::Store(fen_payments::file_store::FileStoreError::Io(uploads.path(name), error))
         })?;
-        let result = bank.create_standing(&path, &import_rules, &recurring);
+        let result = bank.create_standing_instructions(&path, &import_rules, &recurring);
         // If removal fails, the upload is cleaned up later.
         drop(uploads.remove(name));
         result
@@ -194,7 +194,8 @@ pub(super) async fn cancel_standing_order(Path(account): Path<String>, posted: P
     let (name, by, directory) =
         (posted.field_text("name").to_owned(), acting_user(&posted), files::files_directory(session)?);
     let cancelled =
-        with_payment_files(session, directory, move |bank| bank.cancel_standing(&name, &by)).await?;
+        with_payment_files(session, directory, move |bank| bank.cancel_standing_instruction(&name, &by))
+            .await?;
     let back_url = format!("/console/accounts/{}", format_id(parse_path_id(&account)?));
     match cancelled {
         Ok(_) => Ok(redirect_with_flash(session, &back_url, labels.standing_cancelled)),

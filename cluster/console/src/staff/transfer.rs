@@ -21,7 +21,7 @@ use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_connection::Connection;
-use fen_customers::text_key;
+use fen_customers::payment_purpose_key;
 use fen_workflows::formatting::format_id;
 use fen_workflows::order::{self, CommandOutcome};
 use fen_workflows::payment::{self, PaymentOrder};
@@ -240,7 +240,7 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
         return Err(Error::not_found(fill!(labels.no_payment, payment = raw_id)));
     };
     let purpose = session
-        .query_customer_file(move |file| file.lookup_payment_purposes(&[text_key(number)]))
+        .query_customer_file(move |file| file.lookup_payment_purposes(&[payment_purpose_key(number)]))
         .await
         .ok()
         .flatten();
@@ -375,7 +375,7 @@ pub(super) async fn reverse_transfer(Path(raw_id): Path<String>, posted: PostedF
         let paid = connection.transfer(TransferId::new(number))?;
         let paid = paid
             .ok_or_else(|| FormError::for_field("", fill!(labels.no_payment, payment = format_id(number))))?;
-        let (reversal, outcome) = payment::reverse_operation_of(connection, &paid)?;
+        let (reversal, outcome) = payment::reverse_whole_operation(connection, &paid)?;
         let outcome = check_outcome(outcome)?;
         let formatted_amount = show::money(paid.ledger.get(), paid.amount.get());
         let (from, to) = (show::name(paid.credit_account_id.get()), show::name(paid.debit_account_id.get()));

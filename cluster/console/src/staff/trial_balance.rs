@@ -10,7 +10,7 @@ use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
 use axum::extract::Path;
 use axum::response::IntoResponse;
-use fen_accounting::BalanceSource;
+use fen_accounting::ChartMappingKey;
 use fen_book::deposit::product::DepositRole;
 use fen_book::{Account, Balances, Code, LedgerCode};
 use fen_connection::{Connection, ConnectionError};
@@ -77,7 +77,7 @@ fn account_code_label(labels: &Staff, code: u16) -> String {
     let numbered = format!("{} {code}", labels.account_code);
     let settings = BankSettings::current();
     let account = |chart: &fen_accounting::Chart| {
-        Some(chart.accounts[chart.index_of(BalanceSource::Code(code))?].title())
+        Some(chart.accounts[chart.index_of(ChartMappingKey::Code(code))?].title())
     };
     match settings.chart.as_deref().and_then(account) {
         Some(title) => format!("{title} ({} {code})", labels.code),
@@ -104,8 +104,8 @@ fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str)
     let row = |line: &TrialBalanceLine| {
         let to = format!("/console/trial-balance/{}/{}?as_of={as_of}", line.ledger, line.code);
         let name = match (line.role, deposit_role(line)) {
-            (Some(role), _) => format!("{}: {}", labels.loans, show::display_term(role)),
-            (None, Some(role)) => show::display_term(role.name()),
+            (Some(role), _) => format!("{}: {}", labels.loans, show::localized_ledger_term(role)),
+            (None, Some(role)) => show::localized_ledger_term(role.name()),
             (None, None) => account_code_label(labels, line.code),
         };
         let sum = |sum: Total| show::render_link(&to, &format_total(line.ledger, sum));
@@ -143,7 +143,7 @@ fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str)
 /// Accounts of one kind, with the balances of each on the requested date.
 type AccountsWithBalances = (Vec<(Account, Option<Balances>)>, Option<String>);
 
-fn fetch_line_accounts(
+fn fetch_trial_balance_accounts(
     connection: &dyn Connection,
     (ledger, code): (u32, u16),
     as_of: Option<BusinessDate>,
@@ -190,7 +190,7 @@ fn map_concurrently<T: Sync, A: Send>(
 }
 
 /// Renders the accounts that make up one line.
-pub(super) async fn line_accounts_page(
+pub(super) async fn trial_balance_accounts_page(
     session: Session,
     Path((ledger, code)): Path<(u32, u16)>,
     requested: PageQuery,
@@ -199,7 +199,9 @@ pub(super) async fn line_accounts_page(
     let as_of = parse_as_of_date(&requested)?;
     let after = Some(query_param(&requested, "after").to_owned()).filter(|after| !after.is_empty());
     let (found, next) = session
-        .query_ledger(move |connection| fetch_line_accounts(connection, (ledger, code), as_of, after))
+        .query_ledger(move |connection| {
+            fetch_trial_balance_accounts(connection, (ledger, code), as_of, after)
+        })
         .await?;
     let day = query_param(&requested, "as_of");
     let columns = [
@@ -211,7 +213,8 @@ pub(super) async fn line_accounts_page(
     let row = |(account, balances): &(Account, Option<Balances>)| {
         let name = format_id(account.id.get());
         let account_name = || show::name(account.id.get());
-        let label = fen_ledger::control_role(account.id).map_or_else(account_name, show::display_term);
+        let label =
+            fen_ledger::control_role(account.id).map_or_else(account_name, show::localized_ledger_term);
         let link = show::render_link(&format!("/console/accounts/{name}?to={day}"), &label);
         let Some(balances) = balances else { return vec![link, html! { "-" }, html! { "-" }, html! { "-" }] };
         let (debits, credits) = (balances.debits_posted.get(), balances.credits_posted.get());

@@ -4,7 +4,7 @@
 //! each entry is applied once. Nodes and replicas are not replicated.
 
 use super::{DirectoryMachine, newer_release_error};
-use crate::directory::site::{FollowedEntry, SiteChange};
+use crate::directory::site::{PrimarySiteEntry, SiteChange};
 use crate::directory::{DirectoryChange, SplitEvent};
 use data_encoding::HEXLOWER;
 use fen_raft::{EntryBatch, MachineResponse};
@@ -12,7 +12,7 @@ use std::io;
 
 impl DirectoryMachine {
     /// Applies the change if it carries entries replicated from the primary site.
-    pub(super) fn apply_if_from_primary(
+    pub(super) fn apply_if_from_primary_site(
         &mut self,
         change: &DirectoryChange,
     ) -> io::Result<Option<MachineResponse>> {
@@ -24,7 +24,7 @@ impl DirectoryMachine {
                 format!("the standby's directory is not at entry {after} of the primary's log").into(),
             )));
         }
-        for FollowedEntry { stamp: timestamp, body } in entries {
+        for PrimarySiteEntry { stamp: timestamp, body } in entries {
             let body = HEXLOWER.decode(body.as_bytes()).map_err(newer_release_error)?;
             let entry_batch = EntryBatch { timestamp: *timestamp, body: body.into() };
             if self.apply_if_registry_command(&entry_batch).transpose()?.is_some() {

@@ -327,12 +327,12 @@ fn parse_ids(ids: &[String]) -> Result<Vec<u128>, ServeError> {
 }
 
 /// The kinds of object that the audit stream names by id.
-const SUBJECT_KINDS: [&str; 6] = ["account", "customer", "loan", "proposal", "receivable", "transfer"];
+const AUDIT_SUBJECT_KINDS: [&str; 6] = ["account", "customer", "loan", "proposal", "receivable", "transfer"];
 
 /// Describes an audit query, for recording in the audit stream.
 fn describe_audit_query(query: &AuditQuery) -> String {
     // Only an id, optionally preceded by its kind, is recorded. Any other text may be a customer's name.
-    let id = query.about.split_once(' ').filter(|(kind, _)| SUBJECT_KINDS.contains(kind));
+    let id = query.about.split_once(' ').filter(|(kind, _)| AUDIT_SUBJECT_KINDS.contains(kind));
     let id = id.map_or(query.about.as_str(), |(_, id)| id);
     let is_id = id.bytes().all(|byte| byte.is_ascii_digit() || byte == b'/');
     let about = if is_id { query.about.clone() } else { "a text".to_owned() };

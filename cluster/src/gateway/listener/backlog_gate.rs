@@ -12,10 +12,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// A queue counts as long once it reaches this size, including the four entry batches in flight, or holds
-/// `LONG_QUEUE_COMMANDS` commands, including requests that are being merged. Both thresholds are below the
+/// `BACKLOG_THRESHOLD_COMMANDS` commands, including requests that are being merged. Both thresholds are below the
 /// shard's own limits, and leave it enough work to stay busy.
-const LONG_QUEUE_KIB: u64 = 8 << 10;
-const LONG_QUEUE_COMMANDS: u64 = 896;
+const BACKLOG_THRESHOLD_KIB: u64 = 8 << 10;
+const BACKLOG_THRESHOLD_COMMANDS: u64 = 896;
 /// How long a sample of the queues is used.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(5);
 /// A shard that has applied nothing for this long is stalled.
@@ -23,7 +23,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state of a shard that this node leads.
 #[derive(Clone, Copy)]
-struct LedShard {
+struct LeaderShardBacklog {
     group: u32,
     applied: u64,
     has_long_queue: bool,
@@ -39,8 +39,8 @@ struct BacklogSample {
 }
 
 impl BacklogSample {
-    fn update(&mut self, shards: &[LedShard], now: Instant) {
-        let seen = |shard: &LedShard| {
+    fn update(&mut self, shards: &[LeaderShardBacklog], now: Instant) {
+        let seen = |shard: &LeaderShardBacklog| {
             let earlier = self.progress.get(&shard.group).filter(|(applied, _)| *applied == shard.applied);
             (shard.group, earlier.copied().unwrap_or((shard.applied, now)))
         };
@@ -67,23 +67,23 @@ impl BacklogGate {
     pub(super) fn is_backlogged(&self) -> bool {
         let (mut sample, now) = (self.sample.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
         if sample.taken_at.is_none_or(|at| now.duration_since(at) >= SAMPLE_INTERVAL) {
-            sample.update(&self.led_shards(), now);
+            sample.update(&self.leader_shard_backlogs(), now);
         }
         sample.is_backlogged
     }
 
-    fn led_shards(&self) -> Vec<LedShard> {
+    fn leader_shard_backlogs(&self) -> Vec<LeaderShardBacklog> {
         let mut shards = Vec::new();
         for proposer in self.gateway.context.router.proposers() {
             let status = proposer.group().status();
             if status.is_leader {
                 let group = proposer.group().id();
                 let merging = self.gateway.merger.unfinished_request_count(group);
-                shards.push(LedShard {
+                shards.push(LeaderShardBacklog {
                     group: group.0,
                     applied: status.applied.map_or(0, |position| position.index),
-                    has_long_queue: proposer.pending_command_memory_kib() >= LONG_QUEUE_KIB
-                        || proposer.queued_command_count() + merging >= LONG_QUEUE_COMMANDS,
+                    has_long_queue: proposer.pending_command_memory_kib() >= BACKLOG_THRESHOLD_KIB
+                        || proposer.queued_command_count() + merging >= BACKLOG_THRESHOLD_COMMANDS,
                 });
             }
         }
@@ -96,12 +96,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_gate_closes_only_while_all_led_shards_are_backlogged_and_one_progresses() {
+    fn load_is_shed_only_if_all_shards_are_backlogged_and_one_progresses() {
         let (mut sample, start) = (BacklogSample::default(), Instant::now());
         let mut is_closed = |seconds: u64, shards: &[(u32, u64, bool)]| {
-            let shards: Vec<LedShard> = shards
+            let shards: Vec<LeaderShardBacklog> = shards
                 .iter()
-                .map(|&(group, applied, has_long_queue)| LedShard { group, applied, has_long_queue })
+                .map(|&(group, applied, has_long_queue)| LeaderShardBacklog {
+                    group,
+                    applied,
+                    has_long_queue,
+                })
                 .collect();
             sample.update(&shards, start + Duration::from_secs(seconds));
             sample.is_backlogged

@@ -14,11 +14,11 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 
 /// The number of calls in flight up to which a new one starts without a permit.
-const UNGATED_CALLS_MAX: usize = 256;
+const CALLS_WITHOUT_PERMIT_MAX: usize = 256;
 /// The maximum number of calls in flight, including those that wait for a permit.
 const IN_FLIGHT_CALLS_MAX: usize = 32_768;
 /// The number of calls that start during one pass through the run queue.
-const CALL_STARTS_PER_PASS: usize = 64;
+const CALL_STARTS_PER_RUN_QUEUE_PASS: usize = 64;
 /// The maximum time that a call waits for a permit.
 const PERMIT_WAIT_MAX: Duration = Duration::from_millis(100);
 
@@ -39,7 +39,7 @@ impl Drop for InFlightCallGuard<'_> {
 
 impl LoadShedder {
     pub(super) fn new() -> Self {
-        Self { in_flight: AtomicUsize::new(0), permits: Semaphore::new(CALL_STARTS_PER_PASS) }
+        Self { in_flight: AtomicUsize::new(0), permits: Semaphore::new(CALL_STARTS_PER_RUN_QUEUE_PASS) }
     }
 
     /// Returns the number of calls in flight, including those that wait for a permit.
@@ -54,7 +54,7 @@ impl LoadShedder {
         if earlier_calls >= IN_FLIGHT_CALLS_MAX {
             return None;
         }
-        if earlier_calls >= UNGATED_CALLS_MAX {
+        if earlier_calls >= CALLS_WITHOUT_PERMIT_MAX {
             let _permit = tokio::time::timeout(PERMIT_WAIT_MAX, self.permits.acquire()).await.ok()?.ok()?;
             yield_to_back_of_run_queue().await;
         }
@@ -81,15 +81,18 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn calls_are_shed_only_while_none_can_start() {
+    async fn calls_are_shed_only_when_no_permit_is_available() {
         let shedder = LoadShedder::new();
-        let saturated =
-            shedder.permits.acquire_many(u32::try_from(CALL_STARTS_PER_PASS).unwrap()).await.unwrap();
+        let saturated = shedder
+            .permits
+            .acquire_many(u32::try_from(CALL_STARTS_PER_RUN_QUEUE_PASS).unwrap())
+            .await
+            .unwrap();
         let mut calls = Vec::new();
         while let Some(call) = shedder.admit_call().await {
             calls.push(call);
         }
-        assert_eq!(calls.len(), UNGATED_CALLS_MAX);
+        assert_eq!(calls.len(), CALLS_WITHOUT_PERMIT_MAX);
         drop(saturated);
         // Calls that wait for an unavailable shard do not keep others from starting.
         while let Some(call) = shedder.admit_call().await {

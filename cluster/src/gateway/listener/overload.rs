@@ -20,7 +20,7 @@ const SHEDDABLE_PATH_PREFIXES: [&str; 3] = ["/fen.v1.Ledger/", "/fen.v1.History/
 
 /// The number of calls in flight below which none is rejected because of the shards' backlog. A few clients
 /// with large batches keep the queue long on purpose, and would only resend rejected batches.
-const BACKLOG_CALLS_MIN: usize = 128;
+const IN_FLIGHT_CALLS_TO_SHED_MIN: usize = 128;
 
 /// Returns the name of a payment call in the metrics, or `None` for any other call.
 fn payment_call_label(method: &Method, path: &str) -> Option<&'static str> {
@@ -60,7 +60,7 @@ impl OverloadControl {
         }
         let payment = payment_call_label(request.method(), path);
         let is_backlogged = payment.is_some()
-            && self.shedder.in_flight_count() >= BACKLOG_CALLS_MIN
+            && self.shedder.in_flight_count() >= IN_FLIGHT_CALLS_TO_SHED_MIN
             && self.gate.is_backlogged();
         if !is_backlogged && let Some(call) = self.shedder.admit_call().await {
             return Ok((request, Some(call)));
@@ -95,7 +95,7 @@ mod tests {
             let request = Request::builder().header(header::CONTENT_TYPE, content_type);
             let response = reject_as_overloaded(request.body(Body::from("unread")).unwrap()).await;
             assert_eq!(response.status().as_u16(), http_status);
-            assert_eq!(response.headers()[fen_api::ERROR_CODE_KEY], "overloaded");
+            assert_eq!(response.headers()[fen_api::ERROR_CODE_METADATA_KEY], "overloaded");
             assert_eq!(response.headers()[fen_api::RETRY_KEY], "20");
         }
     }

@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn both_names_have_the_same_samples() {
+    fn renamed_metric_and_its_alias_have_the_same_samples() {
         let mut gauges = GaugeWriter { node: 1, text: String::new() };
         for (value, (_, released)) in RENAMED_METRICS.into_iter().enumerate() {
             let values = [1, 2].map(|group| (format_extra_label("group", group), value * 10 + group));
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn counters_of_the_recorder_have_both_names() {
+    fn counters_are_exported_under_old_and_new_names() {
         let recorder = PrometheusBuilder::new().build_recorder();
         metrics::with_local_recorder(&recorder, || {
             metrics::counter!("fen_archive_faults_total").increment(3);

@@ -85,14 +85,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn body_gives_the_same_command_as_a_line() {
+    fn rest_body_and_exec_line_parse_to_the_same_command() {
         let line = parse_command_from_line(r#"{"op":"lookup_accounts","ids":["7"]}"#).unwrap();
         assert_eq!(parse_command_from_body("lookup_accounts", br#" {"ids": [7]}"#).unwrap(), line);
         assert_eq!(build_lookup_command("lookup_accounts", "7").unwrap(), line);
     }
 
     #[test]
-    fn invalid_body_is_rejected_with_its_own_column() {
+    fn invalid_body_error_reports_the_column_within_the_body() {
         assert!(parse_command_from_body("repay", b"[]").unwrap_err().reason.contains("object"));
         assert!(parse_command_from_body("repay", b"{\"id\": }").unwrap_err().reason.contains("column 8"));
         assert!(parse_command_from_body("repay", b"\xff").is_err());
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn query_string_gives_the_same_filter_as_a_line() {
+    fn query_string_and_exec_line_parse_to_the_same_filter() {
         let line = r#"{"op":"get_account_transfers",
             "filter":{"account_id":7,"limit":5,"reversed":true,"debits":true,"credits":true}}"#;
         let filter = |query| parse_account_filter_command("get_account_transfers", "7", query);

@@ -7,7 +7,9 @@ use super::body::parse_body_fields;
 use super::reports::{invalid_field, parse_id};
 use super::{JsonEndpointRequest, JsonEndpointResponse};
 use crate::gateway::{ExecuteError, Gateway, malformed_response};
-use fen_customers::{ContactNote, CustomerDetails, CustomerReply, CustomerRequest, DetailField, text_key};
+use fen_customers::{
+    ContactNote, CustomerDetails, CustomerReply, CustomerRequest, DetailField, payment_purpose_key,
+};
 use fen_json::terms::{ObjectFields, parse_date};
 use fen_json::{FieldError, FieldPath, Json, id, parse_integer, parse_string};
 use serde_json::{Value, json};
@@ -144,7 +146,7 @@ pub(super) fn search_customers(page: JsonEndpointRequest<'_>) -> JsonEndpointRes
 
 pub(super) fn lookup_payment_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let request = CustomerRequest::Purposes(vec![text_key(parse_id(page.id)?)]);
+        let request = CustomerRequest::Purposes(vec![payment_purpose_key(parse_id(page.id)?)]);
         let CustomerReply::Names(texts) = execute(page, request).await? else {
             return Err(malformed_response().into());
         };
@@ -158,7 +160,7 @@ fn parse_payment_description(fields: &ObjectFields) -> Result<(u128, String), Fi
 
 pub(super) fn put_payment_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let payment = text_key(parse_id(page.id)?);
+        let payment = payment_purpose_key(parse_id(page.id)?);
         let (account, text) =
             parse_body_fields(page.body, &["debit_account_id", "text"], parse_payment_description)?;
         change_customer_record(

@@ -286,11 +286,11 @@ fn format_feed_page(page: &wire::FeedPage) -> Result<String, ServeError> {
     let mut out = String::new();
     for message in &page.changes {
         if let Some(change) = feed::change(message).map_err(ServeError::Unavailable)? {
-            report::feed::write_change_line(&mut out, &message.position, &change);
+            report::feed::write_change_feed_line(&mut out, &message.position, &change);
         }
     }
     for gap in &page.gaps {
-        report::feed::write_gap_line(
+        report::feed::write_feed_gap_line(
             &mut out,
             &page.position,
             (gap.first_record, gap.last_record),

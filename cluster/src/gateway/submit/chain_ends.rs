@@ -38,7 +38,7 @@ fn as_chain_result(result: records::PackedResult) -> Option<wire::ChainResult> {
 }
 
 impl Gateway {
-    pub(super) async fn chain_ends_admitted(
+    pub(super) async fn submit_authorized_chain_ends(
         &self,
         body: &Bytes,
         call: &CallContext,
@@ -65,10 +65,10 @@ impl Gateway {
             &BTreeSet::new(),
         )
         .map_err(ServeError::rejected)?;
-        let responses = self.submit_parts(kind::END_CHAINS, parts, call).await?;
+        let responses = self.submit_sub_batches(kind::END_CHAINS, parts, call).await?;
         let mut results = merge_responses(events, &responses, |part: wire::ChainResults| part.results)?;
         if !transfers.is_empty() {
-            let responses = self.submit_parts(kind::CREATE_TRANSFERS, posts.parts, call).await?;
+            let responses = self.submit_sub_batches(kind::CREATE_TRANSFERS, posts.parts, call).await?;
             let packed =
                 batch_split::merge_results(transfers.len(), &responses).ok_or_else(malformed_response)?;
             let posted = records::unpack_results(&packed).ok_or_else(malformed_response)?;
@@ -76,8 +76,12 @@ impl Gateway {
                 results.insert(index, as_chain_result(result).ok_or_else(malformed_response)?);
             }
         }
-        self.burn_unmatched_event_ids(&routes, || results.iter().map(|result| result.status).collect(), call)
-            .await?;
+        self.consume_unmatched_event_ids(
+            &routes,
+            || results.iter().map(|result| result.status).collect(),
+            call,
+        )
+        .await?;
         Ok(wire::ChainResults { results })
     }
 }

@@ -16,7 +16,9 @@ use crate::shard::caller::{Caller, LoggedIdentity};
 use crate::shard::cross_shard_transfer::steps::copy_unaligned_records;
 use crate::shard::kind;
 use bytes::BytesMut;
-use fen_api::batching::{self, BatchSender, Batcher, DispatchOutcome, MergedAttempt, SubmissionResults};
+use fen_api::batching::{
+    self, BatchSender, Batcher, DispatchOutcome, MergedRequestOutcome, SubmissionResults,
+};
 use fen_api::records::{self, RECORD_BYTES, RESULT_BYTES};
 use fen_book::Transfer;
 use fen_net::NodeId;
@@ -159,7 +161,7 @@ impl BatchSender for MergeQueue {
         &self.0.batcher
     }
 
-    async fn send_merged(&self, transfers: &[Transfer]) -> MergedAttempt {
+    async fn send_merged(&self, transfers: &[Transfer]) -> MergedRequestOutcome {
         let MergeQueueState { router, key: (group, identity), leader, .. } = &*self.0;
         let caller = Arc::new(identity.clone().map_or_else(Caller::cluster_internal, Caller::from_peer));
         let command =
@@ -171,12 +173,12 @@ impl BatchSender for MergeQueue {
         match response {
             Ok(response) => {
                 leader.store(response.leader.0, Ordering::Relaxed);
-                records::unpack_results(&response.bytes).map_or(MergedAttempt::Failed, |results| {
-                    MergedAttempt::Succeeded(SubmissionResults { results, was_retried })
+                records::unpack_results(&response.bytes).map_or(MergedRequestOutcome::Failed, |results| {
+                    MergedRequestOutcome::Succeeded(SubmissionResults { results, was_retried })
                 })
             }
-            Err(error) if was_retried || error.is_outcome_unknown() => MergedAttempt::Failed,
-            Err(_not_executed) => MergedAttempt::NotSent,
+            Err(error) if was_retried || error.is_outcome_unknown() => MergedRequestOutcome::Failed,
+            Err(_not_executed) => MergedRequestOutcome::NotSent,
         }
     }
 }

@@ -91,8 +91,10 @@ impl RefreshingTokenIssuer {
 }
 
 /// Creates the configured issuer.
-pub(super) fn build_watched_issuer(config: &TokensConfig) -> Result<RefreshingTokenIssuer, IssuerKeysError> {
-    let issuer = Arc::new(TokenValidator::awaiting_keys(config.token_requirements()));
+pub(super) fn build_refreshing_issuer(
+    config: &TokensConfig,
+) -> Result<RefreshingTokenIssuer, IssuerKeysError> {
+    let issuer = Arc::new(TokenValidator::new_without_keys(config.token_requirements()));
     if issuer_keys_url(&config.keys).is_none() {
         // Report an invalid file immediately.
         let keys = std::fs::read_to_string(&config.keys)

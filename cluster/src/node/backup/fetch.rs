@@ -4,7 +4,7 @@ use super::{
     BackupDirectory, BackupError, BackupProgress, MANIFEST_FORMAT_VERSION, Manifest, ManifestShardEntry,
     ProgressCallback, VerificationScope,
 };
-use crate::shard::snapshot::{PagePart, SegmentPart, SnapshotContents, pack_page_id};
+use crate::shard::snapshot::{SnapshotContents, SnapshotPageEntry, SnapshotSegmentEntry, pack_page_id};
 use bytes::Bytes;
 use fen_api::wire::{self, backup_piece_request::What};
 use fen_api::{Client, ClientError};
@@ -199,8 +199,12 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         self.backup_directory.has_valid_file(path, size, self.scope.includes_file(path).then_some(is_valid))
     }
 
-    async fn fetch_segment(&self, part: &wire::BackupPart, segment: &SegmentPart) -> Result<(), BackupError> {
-        let SegmentPart { number, hash, size } = *segment;
+    async fn fetch_segment(
+        &self,
+        part: &wire::BackupPart,
+        segment: &SnapshotSegmentEntry,
+    ) -> Result<(), BackupError> {
+        let SnapshotSegmentEntry { number, hash, size } = *segment;
         let path = self.backup_directory.segment_path(&file_name(number, &hash));
         let is_present = self.has_valid_file(&path, size, |bytes| SegmentHash::compute(bytes) == hash);
         if !is_present {
@@ -215,7 +219,11 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         Ok(())
     }
 
-    async fn fetch_pages(&self, part: &wire::BackupPart, pages: &[PagePart]) -> Result<(), BackupError> {
+    async fn fetch_pages(
+        &self,
+        part: &wire::BackupPart,
+        pages: &[SnapshotPageEntry],
+    ) -> Result<(), BackupError> {
         let mut seen = HashSet::new();
         let mut missing = Vec::new();
         for page in pages {

@@ -12,18 +12,18 @@
 
 use super::splits::read_logged_splits;
 use super::{BackupDirectory, BackupError, Manifest, file_error, rejection_error};
-use crate::directory::{DirectoryBackup, SHARD_COPY_LOG_INDEX, SplitCopy};
+use crate::directory::{DirectoryBackup, SHARD_COPY_LOG_INDEX, SplitCopyOrigin};
 use crate::log_time::{self, LogPrefixScanner};
 use crate::node::log_archive::{self, ArchivePosition, LogArchiveCatalogue, VerifiedLogChain, log_time_of};
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::{FailedCommand, ShardFailures};
 use crate::shard::snapshot::SnapshotContents;
-use crate::shard::{ShardMachine, TIME_PAGE, decode_latest_log_time, read_snapshot_mark};
+use crate::shard::{CHECKPOINT_TIME_PAGE, ShardMachine, decode_latest_log_time, read_snapshot_mark};
 use bytes::Bytes;
 use fen_net::ReleaseVersions;
 use fen_raft::{
     CheckpointProgress, CommittedEntry, EntryBatch, Executor, GroupId, LatencyModel, LogPosition,
-    ResponseRecipient, SnapshotMark, StateMachine,
+    ResponseRecipient, SnapshotMetadata, StateMachine,
 };
 use fen_store::disk::Disk;
 use fen_store::disk_space::DiskSpace;
@@ -80,7 +80,7 @@ impl From<ArchiveError> for BackupError {
 
 /// The position at which a log continues after a backup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct LogStart {
+pub(super) struct LogReplayStart {
     /// The last entry included in the backup.
     pub(super) index: u64,
     /// The latest log time up to that entry.
@@ -88,14 +88,14 @@ pub(super) struct LogStart {
 }
 
 /// The start positions of all groups.
-pub(super) type LogStarts = BTreeMap<u32, LogStart>;
+pub(super) type LogReplayStarts = BTreeMap<u32, LogReplayStart>;
 
 /// Returns the positions at which the logs continue after a backup, or `None` if the backup does not record
 /// them and so cannot be rolled forward.
 pub(super) fn log_starts_after_backup(
     backup_dir: &BackupDirectory,
     manifest: &Manifest,
-) -> Result<Option<LogStarts>, BackupError> {
+) -> Result<Option<LogReplayStarts>, BackupError> {
     let stored = DirectoryBackup::read(&backup_dir.read_by_hash(&manifest.directory)?);
     let stored = stored.map_err(|error| rejection_error(error.to_string()))?;
     let directory = stored.directory();
@@ -106,14 +106,14 @@ pub(super) fn log_starts_after_backup(
     else {
         return Ok(None);
     };
-    let mut starts = LogStarts::from([(GroupId::DIRECTORY.0, LogStart { index, latest })]);
+    let mut starts = LogReplayStarts::from([(GroupId::DIRECTORY.0, LogReplayStart { index, latest })]);
     for part in &manifest.shards {
         let contents = SnapshotContents::decode(Bytes::from(backup_dir.read_by_hash(&part.contents)?));
         let contents = contents.ok_or_else(|| BackupError::Corrupt(part.contents.clone()))?;
         let position = read_snapshot_mark(&contents.header)
             .map_err(|error| rejection_error(error.to_string()))?
             .position;
-        let latest = match contents.pages.iter().find(|page| page.id == TIME_PAGE) {
+        let latest = match contents.pages.iter().find(|page| page.id == CHECKPOINT_TIME_PAGE) {
             Some(page) => {
                 let path = backup_dir.page_path(page.hash);
                 decode_latest_log_time(&backup_dir.read(&path)?)
@@ -121,7 +121,7 @@ pub(super) fn log_starts_after_backup(
             None => 0,
         };
         let Some(position) = position.filter(|_| latest > 0) else { return Ok(None) };
-        starts.insert(part.group, LogStart { index: position.index, latest });
+        starts.insert(part.group, LogReplayStart { index: position.index, latest });
     }
     Ok(Some(starts))
 }
@@ -169,7 +169,7 @@ pub(super) fn latest_backup_before(
 
 /// The part of one group's log to replay: its files and its last entry.
 struct GroupLogRange {
-    start: LogStart,
+    start: LogReplayStart,
     through: u64,
     files: Vec<LogRange>,
 }
@@ -180,7 +180,7 @@ pub(super) struct ArchivedLogs {
     cluster: u128,
     parts: BTreeMap<u32, GroupLogRange>,
     /// The shards that splits created up to the target time, each after its parent.
-    copies: Vec<SplitCopy>,
+    copies: Vec<SplitCopyOrigin>,
 }
 
 /// The archived log of one group after a backup, up to the first gap.
@@ -195,7 +195,7 @@ pub(super) struct ArchivedLog {
 }
 
 impl ArchivedLog {
-    pub(super) fn find(disk: &dyn Disk, owner: LogOwner, start: LogStart) -> Result<Self, BackupError> {
+    pub(super) fn find(disk: &dyn Disk, owner: LogOwner, start: LogReplayStart) -> Result<Self, BackupError> {
         let catalogue = LogArchiveCatalogue::open(disk, owner)?;
         let files = catalogue.contiguous_ranges_from(start.index + 1);
         let anchor = catalogue.ranges().iter().rfind(|file| file.last == start.index).copied();
@@ -285,15 +285,19 @@ impl ArchivedLogs {
     }
 
     /// Adds the shards that splits created between the backup and the target time.
-    fn add_new_shards(&mut self, starts: &mut LogStarts, until: u64) -> Result<(), BackupError> {
+    fn add_new_shards(&mut self, starts: &mut LogReplayStarts, until: u64) -> Result<(), BackupError> {
         let Some(start) = starts.get(&0).copied() else { return Ok(()) };
         for file in ArchivedLog::find(&*self.disk, self.log_owner(0), start)?.files {
             for split in read_logged_splits(&*self.disk, self.cluster, &file)? {
                 let is_included = split.index > start.index && split.time <= until;
-                if let Some(copy) =
-                    split.reproducible_copy().filter(|copy| is_included && !starts.contains_key(&copy.group))
+                if let Some(copy) = split
+                    .reproducible_split_origin()
+                    .filter(|copy| is_included && !starts.contains_key(&copy.group))
                 {
-                    starts.insert(copy.group, LogStart { index: SHARD_COPY_LOG_INDEX, latest: split.time });
+                    starts.insert(
+                        copy.group,
+                        LogReplayStart { index: SHARD_COPY_LOG_INDEX, latest: split.time },
+                    );
                     self.copies.push(copy);
                 }
             }
@@ -342,7 +346,7 @@ impl ArchivedLogs {
     fn group_log_range(
         &self,
         group: u32,
-        start: LogStart,
+        start: LogReplayStart,
         mut files: Vec<LogRange>,
         until: u64,
     ) -> Result<GroupLogRange, BackupError> {
@@ -350,7 +354,7 @@ impl ArchivedLogs {
         let mut before = cut;
         let is_fully_included = |file: &&LogRange| {
             before = cut;
-            cut.admit_next_entry(file.time)
+            cut.next_entry_is_within_cut(file.time)
         };
         let included_files = files.iter().take_while(is_fully_included).count();
         let mut through = files[..included_files].last().map_or(start.index, |file| file.last);
@@ -359,7 +363,7 @@ impl ArchivedLogs {
             for entry in self.read(group, file)?.iter().filter(|entry| entry.position.index > start.index) {
                 let time =
                     entry.entry_batch().map_or(0, |entry_batch| log_time_of(GroupId(group), &entry_batch));
-                if !before.admit_next_entry(time) {
+                if !before.next_entry_is_within_cut(time) {
                     break;
                 }
                 through = entry.position.index;
@@ -408,7 +412,7 @@ impl ArchivedLogs {
     ) -> Result<DirectoryBackup, BackupError> {
         let mut log: Vec<_> = self.entry_batches(0).collect::<Result<Vec<_>, _>>()?.concat();
         let mut cut = LogPrefixScanner::new(until, 0);
-        log.retain(|(_, batch)| cut.admit_next_entry(log_time_of(GroupId::DIRECTORY, batch)));
+        log.retain(|(_, batch)| cut.next_entry_is_within_cut(log_time_of(GroupId::DIRECTORY, batch)));
         stored
             .replay_log(&log)
             .map_err(|error| rejection_error(format!("cannot replay the cluster directory's log: {error}")))
@@ -420,12 +424,12 @@ impl ArchivedLogs {
         stored: DirectoryBackup,
     ) -> Result<DirectoryBackup, BackupError> {
         let mut stored = self.cluster_directory_as_of(stored, u64::MAX)?;
-        let has_parent_log = |copy: &SplitCopy| {
+        let has_parent_log = |copy: &SplitCopyOrigin| {
             self.parts
                 .get(&copy.parent)
                 .is_some_and(|part| (part.start.index..=part.through).contains(&copy.at))
         };
-        if !stored.abort_unrecorded_split()
+        if !stored.try_abort_split_for_restore()
             || !stored.directory().all_shard_entries().all(|shard| self.parts.contains_key(&shard.group))
             || !self.copies.iter().all(has_parent_log)
         {
@@ -469,7 +473,7 @@ impl ArchivedLogs {
         &self,
         (group, through): (u32, u64),
         shard_dir: &ShardDir,
-        checkpoint: (SnapshotMark, Vec<FailedCommand>),
+        checkpoint: (SnapshotMetadata, Vec<FailedCommand>),
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<(), BackupError> {
         replay_and_checkpoint(group, shard_dir, checkpoint, &mut |machine| {
@@ -479,7 +483,7 @@ impl ArchivedLogs {
 }
 
 /// Returns whether the archive has reached the target time for all groups of the latest backup except one shard.
-pub fn is_archived_without(
+pub fn are_other_groups_archived(
     backup_dir: &BackupDirectory,
     target: &RestorePoint,
     lost: u32,
@@ -501,7 +505,7 @@ pub fn is_archived_without(
 
 /// Opens a shard's ledger without threads, so that nothing holds its directory open once it is dropped.
 pub(super) fn open_shard_machine(group: u32, shard_dir: &ShardDir) -> io::Result<ShardMachine> {
-    let executor = Executor::Tasks(Arc::new(NoDelay));
+    let executor = Executor::Tasks(Arc::new(NoJobDelay));
     ShardMachine::open(
         group,
         ReleaseVersions::CURRENT.behaviour,
@@ -516,7 +520,7 @@ pub(super) fn open_shard_machine(group: u32, shard_dir: &ShardDir) -> io::Result
 pub(super) fn replay_and_checkpoint(
     group: u32,
     shard_dir: &ShardDir,
-    (mark, mut skipped): (SnapshotMark, Vec<FailedCommand>),
+    (mark, mut skipped): (SnapshotMetadata, Vec<FailedCommand>),
     apply: &mut dyn FnMut(&mut ShardMachine) -> Result<(), BackupError>,
 ) -> Result<(), BackupError> {
     let replay_error =
@@ -537,7 +541,7 @@ pub(super) fn replay_and_checkpoint(
             }
         }
     };
-    machine.stop_following();
+    machine.stop_standby_replication();
     let mut written = machine.checkpoint(mark).map_err(replay_error)?;
     while !matches!(written, CheckpointProgress::Complete(_)) {
         written = machine.step_checkpoint().map_err(replay_error)?;
@@ -546,9 +550,9 @@ pub(super) fn replay_and_checkpoint(
 }
 
 /// A latency model without any delay.
-struct NoDelay;
+struct NoJobDelay;
 
-impl LatencyModel for NoDelay {
+impl LatencyModel for NoJobDelay {
     fn job_delay(&self, _worker: &str) -> Duration {
         Duration::ZERO
     }

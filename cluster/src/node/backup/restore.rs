@@ -19,12 +19,12 @@ use crate::node::customers::key_archive::ArchiveSource;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::FailedCommand;
 use crate::shard::snapshot::SnapshotContents;
-use crate::shard::{TIME_PAGE, replace_snapshot_mark, set_last_followed_index, shard_dir};
+use crate::shard::{CHECKPOINT_TIME_PAGE, replace_snapshot_mark, set_replicated_primary_index, shard_dir};
 use bytes::Bytes;
 use fen_api::wire;
 use fen_book::snapshot::Table;
 use fen_ledger::checkpoint;
-use fen_raft::{GroupId, SnapshotMark};
+use fen_raft::{GroupId, SnapshotMetadata};
 use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::disk::{Disk, RealDisk};
 use fen_store::segment::file_name;
@@ -97,7 +97,7 @@ fn initial_standby_state(
     manifest: &Manifest,
     (site, archive): (&str, &Path),
 ) -> Result<Standby, BackupError> {
-    fen_objects::check_mount(archive).map_err(rejection_error)?;
+    fen_objects::reject_mounted_bucket(archive).map_err(rejection_error)?;
     fen_objects::open_archive(archive).map_err(file_error(archive))?;
     let starts = point_in_time::log_starts_after_backup(backup_dir, manifest)?.ok_or_else(|| {
         let reason = "this backup cannot be rolled forward: take a new one after `fen cluster upgrade`";
@@ -313,7 +313,7 @@ impl RestoreJob<'_> {
         let previous = ShardDir::open(disk.clone(), base.to_path_buf()).map_err(io_error)?;
         let next = previous.next_checkpoint_dir().map_err(io_error)?;
         // The ledger now belongs to the new shard, whose log starts after it.
-        let bootstrap_mark = SnapshotMark::bootstrap(members).map_err(io_error)?;
+        let bootstrap_mark = SnapshotMetadata::bootstrap(members).map_err(io_error)?;
         let start = self.logs.is_none().then(|| (&bootstrap_mark, self.positions.get(&group).copied()));
         let backup_dir = self.backup_dir;
         unpack_backup(backup_dir, contents, (&next, base), start, &mut |bytes| self.report_progress(bytes))?;
@@ -341,7 +341,7 @@ pub(super) fn unpack_backup(
     backup_dir: &BackupDirectory,
     contents: &SnapshotContents,
     (target, name): (&ShardDir, &Path),
-    start: Option<(&SnapshotMark, Option<u64>)>,
+    start: Option<(&SnapshotMetadata, Option<u64>)>,
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<(), BackupError> {
     let io_error = |error: io::Error| file_error(name)(error);
@@ -368,8 +368,8 @@ pub(super) fn unpack_backup(
         if bytes.len() != PAGE_BYTES || Sha256::digest(&bytes)[..page.hash.len()] != page.hash {
             return Err(BackupError::Corrupt(path.display().to_string()));
         }
-        if let Some((_, followed)) = start.filter(|_| page.id == TIME_PAGE) {
-            set_last_followed_index(&mut bytes, followed);
+        if let Some((_, followed)) = start.filter(|_| page.id == CHECKPOINT_TIME_PAGE) {
+            set_replicated_primary_index(&mut bytes, followed);
         }
         draft.put_page(page.id, &bytes).map_err(|error| io_error(io::Error::other(error)))?;
         on_progress(PAGE_BYTES as u64);

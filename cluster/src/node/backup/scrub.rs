@@ -22,11 +22,11 @@ pub(super) enum VerificationScope {
 }
 
 impl VerificationScope {
-    const FULL_CYCLE_DAYS: u64 = 7;
+    const FULL_VERIFICATION_CYCLE_DAYS: u64 = 7;
 
     pub(super) fn for_today() -> Self {
         let seconds = u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0);
-        Self::Daily(seconds / 86_400 % Self::FULL_CYCLE_DAYS)
+        Self::Daily(seconds / 86_400 % Self::FULL_VERIFICATION_CYCLE_DAYS)
     }
 
     /// Returns whether a file is verified in this run. Names are hashes, so they are spread evenly over the
@@ -38,7 +38,7 @@ impl VerificationScope {
                 let sum = BackupDirectory::name(path)
                     .bytes()
                     .fold(0, |sum, byte| sum * 31 % 1_000_003 + u64::from(byte));
-                sum % Self::FULL_CYCLE_DAYS == day
+                sum % Self::FULL_VERIFICATION_CYCLE_DAYS == day
             }
         }
     }

@@ -31,12 +31,12 @@ use crate::node::customers::key_archive::ArchiveSource;
 use crate::node::write_ahead_log;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::snapshot::install;
-use crate::shard::{ShardMachine, TIME_PAGE, decode_latest_log_time, restore_ledger, shard_dir};
+use crate::shard::{CHECKPOINT_TIME_PAGE, ShardMachine, decode_latest_log_time, restore_ledger, shard_dir};
 use fen_book::AccountId;
 use fen_book::home::{Home, home};
 use fen_net::ReleaseVersions;
 use fen_raft::{
-    CommittedEntry, EntryBatch, Executor, GroupId, LogPosition, ResponseRecipient, SnapshotMark,
+    CommittedEntry, EntryBatch, Executor, GroupId, LogPosition, ResponseRecipient, SnapshotMetadata,
     StateMachine as _,
 };
 use fen_store::checkpoint::PAGE_BYTES;
@@ -231,7 +231,10 @@ impl ShardRecoveryJob<'_> {
         let (ledger, is_from_replica) = self.rebuild_ledger(&local)?;
         let mut page = vec![0; PAGE_BYTES];
         let checkpoint = ledger.open_checkpoint_store().map_err(self.io_error())?.current();
-        checkpoint.read(TIME_PAGE, &mut page).map_err(io::Error::other).map_err(self.io_error())?;
+        checkpoint
+            .read(CHECKPOINT_TIME_PAGE, &mut page)
+            .map_err(io::Error::other)
+            .map_err(self.io_error())?;
         drop(checkpoint);
         let complete_until = decode_latest_log_time(&page).max(self.logs.complete_until(group)?);
         let earlier = self.restore_directory_at(complete_until)?;
@@ -247,7 +250,8 @@ impl ShardRecoveryJob<'_> {
                 "shard {group} was being split when its log ended: restore the whole cluster with fen cluster restore --until"
             )));
         }
-        let steps = self.collect_steps(complete_until.saturating_sub(STEP_COLLECTION_OVERLAP_NS))?;
+        let steps =
+            self.collect_cross_shard_steps(complete_until.saturating_sub(STEP_COLLECTION_OVERLAP_NS))?;
         let open = || {
             let journal = Arc::new(ledger.open_journal()?);
             restore_ledger(
@@ -276,7 +280,8 @@ impl ShardRecoveryJob<'_> {
             config.cluster_id().map_err(rejection_error)?,
         );
         let log = log.map_err(|error| rejection_error(error.to_string()))?;
-        let (purged, entries) = log.read_group(GroupId(self.request.group)).map_err(self.io_error())?;
+        let (purged, entries) =
+            log.read_stopped_group_log(GroupId(self.request.group)).map_err(self.io_error())?;
         Ok(LocalLog { purged, entries })
     }
 
@@ -285,8 +290,8 @@ impl ShardRecoveryJob<'_> {
     }
 
     /// Returns the log position and membership for checkpoints in the scratch directory: those of a new shard's log.
-    fn scratch_snapshot_mark(&self) -> SnapshotMark {
-        SnapshotMark::initial(&raft_members_from_configs(&[self.request.config]))
+    fn scratch_snapshot_mark(&self) -> SnapshotMetadata {
+        SnapshotMetadata::initial(&raft_members_from_configs(&[self.request.config]))
     }
 
     /// Writes the state from which a shard's own archived log continues into a scratch directory.
@@ -355,8 +360,8 @@ impl ShardRecoveryJob<'_> {
 
     /// Replays the other shards' logs one at a time, and returns the cross-shard steps that they exchanged with the
     /// lost shard after the log time `after`.
-    fn collect_steps(&self, after: u64) -> Result<Vec<steps::ObservedStep>, BackupError> {
-        let mut collector = steps::StepCollector::new(&self.directory, self.request.group, after);
+    fn collect_cross_shard_steps(&self, after: u64) -> Result<Vec<steps::LostShardStep>, BackupError> {
+        let mut collector = steps::LostShardStepCollector::new(&self.directory, self.request.group, after);
         for group in self
             .directory
             .all_shard_entries()
@@ -374,7 +379,7 @@ impl ShardRecoveryJob<'_> {
                             collector.apply(machine, position, &batch).map_err(self.io_error())?;
                         }
                     }
-                    collector.add_awaited_steps(machine.books());
+                    collector.add_unacknowledged_steps(machine.books());
                     Ok(())
                 },
             )?;
@@ -404,7 +409,7 @@ impl ShardRecoveryJob<'_> {
         replay_and_checkpoint(
             group,
             ledger,
-            (SnapshotMark::at_position(position, &voters), Vec::new()),
+            (SnapshotMetadata::at_position(position, &voters), Vec::new()),
             &mut |machine| {
                 for command in &plan.commands {
                     apply_command(machine, command, position, self.request.until).map_err(self.io_error())?;

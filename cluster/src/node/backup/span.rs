@@ -2,7 +2,8 @@
 //! files no backup needs.
 
 use super::point_in_time::{
-    ArchivedLog, LogStart, LogStarts, RestorePoint, log_starts_after_backup, open_archive_disk, verify_file,
+    ArchivedLog, LogReplayStart, LogReplayStarts, RestorePoint, log_starts_after_backup, open_archive_disk,
+    verify_file,
 };
 use super::splits::{LoggedSplit, read_logged_splits};
 use super::{BackupDirectory, BackupError};
@@ -53,9 +54,9 @@ impl ArchivedLogVerifier {
         &mut self,
         disk: &dyn Disk,
         cluster: u128,
-        starts: &LogStarts,
-    ) -> Result<(LogStarts, u64), BackupError> {
-        let (mut added, mut requested_at) = (LogStarts::new(), 0);
+        starts: &LogReplayStarts,
+    ) -> Result<(LogReplayStarts, u64), BackupError> {
+        let (mut added, mut requested_at) = (LogReplayStarts::new(), 0);
         let Some(start) = starts.get(&0) else { return Ok((added, u64::MAX)) };
         for file in ArchivedLog::find(disk, LogOwner { cluster, group: 0 }, *start)?.files {
             let splits = match self.splits.entry(file) {
@@ -67,10 +68,10 @@ impl ArchivedLogVerifier {
                 },
             };
             for split in splits.iter().filter(|split| split.index > start.index) {
-                if let Some(copy) = split.reproducible_copy() {
+                if let Some(copy) = split.reproducible_split_origin() {
                     added
                         .entry(copy.group)
-                        .or_insert(LogStart { index: SHARD_COPY_LOG_INDEX, latest: split.time });
+                        .or_insert(LogReplayStart { index: SHARD_COPY_LOG_INDEX, latest: split.time });
                 } else if split.event == SplitEvent::Requested {
                     requested_at = split.time;
                 } else if let SplitEvent::Open(group) = split.event
@@ -89,7 +90,7 @@ impl ArchivedLogVerifier {
         &mut self,
         disk: &dyn Disk,
         owner: LogOwner,
-        start: LogStart,
+        start: LogReplayStart,
     ) -> Result<u64, BackupError> {
         let log = ArchivedLog::find(disk, owner, start)?;
         let mut chain = VerifiedLogChain::starting_after(GroupId(owner.group), start.index, start.latest);

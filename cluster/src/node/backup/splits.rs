@@ -1,7 +1,7 @@
 //! Finds the shards that splits created after a backup. See `directory/followed_split.rs`.
 
 use super::BackupError;
-use crate::directory::{DirectoryChange, SplitCopy, SplitEvent};
+use crate::directory::{DirectoryChange, SplitCopyOrigin, SplitEvent};
 use crate::node::log_archive::{self, log_time_of};
 use fen_raft::GroupId;
 use fen_store::disk::Disk;
@@ -19,7 +19,7 @@ pub(super) struct LoggedSplit {
 impl LoggedSplit {
     /// Returns the origin of the new shard, if this entry records one with the parent's log index, which is needed
     /// to reproduce the copy.
-    pub(super) fn reproducible_copy(&self) -> Option<SplitCopy> {
+    pub(super) fn reproducible_split_origin(&self) -> Option<SplitCopyOrigin> {
         if let SplitEvent::Copied(copy) = self.event { Some(copy).filter(|copy| copy.at > 0) } else { None }
     }
 }

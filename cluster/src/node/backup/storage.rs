@@ -41,7 +41,7 @@ impl BackupStorage {
     /// Checks that backups can be written here safely, and creates the directory.
     pub(super) fn prepare_for_writing(&self, is_encrypted: bool) -> Result<(), BackupError> {
         if self.bucket.is_none() {
-            fen_objects::check_mount(&self.root).map_err(rejection_error)?;
+            fen_objects::reject_mounted_bucket(&self.root).map_err(rejection_error)?;
             return fs::create_dir_all(&self.root).map_err(file_error(&self.root));
         }
         if is_encrypted {

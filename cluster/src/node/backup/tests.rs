@@ -10,7 +10,7 @@ use crate::shard::machine::tests::{
 };
 use fen_book::{Transfer, TransferFlags};
 use fen_net::{INITIAL_BEHAVIOUR, NodeId, ReleaseVersions};
-use fen_raft::{CheckpointProgress, Peer, SnapshotMark, StateMachine as _};
+use fen_raft::{CheckpointProgress, Peer, SnapshotMetadata, StateMachine as _};
 use zerocopy::IntoBytes as _;
 
 /// Returns the snapshot that a small shard sends to another replica or a backup under this behaviour version.
@@ -37,7 +37,7 @@ fn sample_snapshot(behaviour: u16) -> Vec<u8> {
     apply(&mut machine, 4, steps::kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
 
     let members = [(NodeId(1), Peer { address: "127.0.0.1:7101".to_owned() })];
-    let mut written = machine.checkpoint(SnapshotMark::bootstrap(&members.into()).unwrap()).unwrap();
+    let mut written = machine.checkpoint(SnapshotMetadata::bootstrap(&members.into()).unwrap()).unwrap();
     let content = loop {
         match written {
             CheckpointProgress::Complete(snapshot) => break snapshot.content,

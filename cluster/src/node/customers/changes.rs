@@ -18,7 +18,7 @@ use crate::shard::customer_records::{
 };
 use bytes::Bytes;
 use fen_customers::{
-    CustomerDetails, CustomerReply, CustomerRequest, DetailField, SealedEntry, build_purpose_entry,
+    CustomerDetails, CustomerReply, CustomerRequest, DetailField, SealedEntry, build_payment_purpose_entry,
 };
 use fen_raft::GroupId;
 use std::sync::Arc;
@@ -83,7 +83,7 @@ impl NodeContext {
     ) -> Result<Option<CustomerReply>, ServeError> {
         let state = self.customers.leader_state(group);
         let changing = state.changing.lock().await;
-        let view = self.leader_view(group).await?;
+        let view = self.read_records_as_leader(group).await?;
         if !view.records.has_applied_command(id) {
             let mut plan = match request {
                 CustomerRequest::Change(changes) => {
@@ -95,7 +95,8 @@ impl NodeContext {
                 }
                 CustomerRequest::Explain { payment, payer, text } => {
                     let id = CustomerRecordId { customer: *payer, payment: Some(*payment) };
-                    self.plan_changes(group, &view, vec![(id, build_purpose_entry(*payer, text))]).await?
+                    self.plan_changes(group, &view, vec![(id, build_payment_purpose_entry(*payer, text))])
+                        .await?
                 }
                 CustomerRequest::Erase(customer) => self.plan_erasure(&view, *customer)?,
                 CustomerRequest::Names(_)
@@ -114,7 +115,7 @@ impl NodeContext {
         let CustomerRequest::Erase(customer) = request else {
             return Ok(Some(CustomerReply::Done { missing: Vec::new() }));
         };
-        let records = self.replica_view(group).await?.records;
+        let records = self.read_local_replica_records(group).await?.records;
         let version = records
             .get(CustomerRecordId::for_customer_details(*customer))
             .map_or(0, |record| record.erased_version);
@@ -125,7 +126,7 @@ impl NodeContext {
 
     /// Returns the current time as a record version, in the format that the nodes' local customer files and their
     /// backups use.
-    fn version_from_clock(&self) -> u64 {
+    fn record_version_from_clock(&self) -> u64 {
         (self.router.clocks().now() / 1_000) << 8
     }
 
@@ -144,7 +145,7 @@ impl NodeContext {
             )));
         }
         let mut plan = CustomerWritePlan::default();
-        plan.erase_customer(&view.records, customer, self.version_from_clock());
+        plan.erase_customer(&view.records, customer, self.record_version_from_clock());
         Ok(plan)
     }
 
@@ -160,7 +161,7 @@ impl NodeContext {
         if !ids.iter().all(|id| view.serves_slot(id.slot())) {
             return Err(ServeError::Busy);
         }
-        let mut entries = self.sealed_entries(group, records, &ids).await?;
+        let mut entries = self.encrypted_entries_with_keys(group, records, &ids).await?;
         let (mut plan, failed) = (CustomerWritePlan::default(), |error: std::io::Error| {
             ServeError::Unavailable(error.to_string())
         });
@@ -185,7 +186,7 @@ impl NodeContext {
                 let latest = records
                     .record_version(id)
                     .max(records.record_version(CustomerRecordId::for_customer_details(id.customer)));
-                let version = self.version_from_clock().max(latest.saturating_add(1));
+                let version = self.record_version_from_clock().max(latest.saturating_add(1));
                 plan.replace_record(
                     records,
                     id,

@@ -76,7 +76,7 @@ impl NodeContext {
     }
 
     async fn count_missing_keys(&self, group: GroupId) -> Result<usize, ServeError> {
-        let records = self.replica_view(group).await?.records;
+        let records = self.read_local_replica_records(group).await?.records;
         let counting = self.customers.run_with_key_ring(move |ring| {
             Ok(records.occupied_slots().map(|slot| ring.missing_keys(&records, slot).len()).sum())
         });
@@ -213,7 +213,7 @@ impl NodeContext {
     }
 
     /// Returns records together with their keys. Records that are erased or whose keys are gone are omitted.
-    pub(super) async fn sealed_entries(
+    pub(super) async fn encrypted_entries_with_keys(
         &self,
         group: GroupId,
         records: &CustomerRecords,
@@ -239,7 +239,7 @@ impl NodeContext {
     async fn check_new_voters_have_keys(&self, group: GroupId, voters: Vec<u64>) -> Result<(), ServeError> {
         let is_leader =
             self.router.proposer(group).is_some_and(|proposer| proposer.group().status().is_leader);
-        if !is_leader || self.replica_view(group).await?.records.has_no_applied_commands() {
+        if !is_leader || self.read_local_replica_records(group).await?.records.has_no_applied_commands() {
             return Ok(());
         }
         let (current, missing_here) = (self.shard_voters(group), self.count_missing_keys(group).await?);

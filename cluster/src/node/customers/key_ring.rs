@@ -9,7 +9,7 @@
 use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, StoredRecord};
 use bytes::Buf as _;
 use fen_book::home::Slot;
-use fen_customers::{EntryKey, EntryKind, SealedEntry};
+use fen_customers::{EntryEncryptionKey, EntryKind, SealedEntry};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +41,7 @@ pub(super) struct StoredKey {
     pub(super) record: CustomerRecordId,
     /// The version of the record for which the key was introduced.
     pub(super) version: u64,
-    pub(super) key: EntryKey,
+    pub(super) key: EntryEncryptionKey,
 }
 
 /// Returns the kind and number to which a record's ciphertext is bound.

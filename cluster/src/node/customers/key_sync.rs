@@ -54,7 +54,9 @@ struct KeySyncBacklog {
 impl KeySyncBacklog {
     async fn run_round(&mut self, context: &NodeContext, group: GroupId) -> Result<(), ServeError> {
         // A replica that has stopped is reported elsewhere.
-        let Ok(records) = context.replica_view(group).await.map(|view| view.records) else { return Ok(()) };
+        let Ok(records) = context.read_local_replica_records(group).await.map(|view| view.records) else {
+            return Ok(());
+        };
         if records.has_no_applied_commands() {
             return Ok(());
         }
@@ -121,7 +123,7 @@ impl KeySyncBacklog {
             return Ok(());
         }
         // A deposed leader must not write a key that its successor has erased.
-        let records = context.leader_view(group).await?.records;
+        let records = context.read_records_as_leader(group).await?.records;
         let files: BTreeSet<u16> =
             if checks_all { (0..KEY_FILES_PER_SHARD).collect() } else { self.unarchived.clone() };
         let listing = context.customers.run_with_key_ring(move |ring| {
@@ -220,7 +222,7 @@ async fn hand_over_keys(context: &Arc<NodeContext>) -> Result<(), ServeError> {
     context.router.read_latest_directory(Instant::now() + KEY_SYNC_INTERVAL_MAX).await?;
     let mut result = Ok(());
     for (group, slots) in unhosted_slots_by_shard(context, &slots) {
-        result = result.and(hand_over_slots(context, group, slots).await);
+        result = result.and(hand_over_keys_of_slots(context, group, slots).await);
     }
     result
 }
@@ -239,7 +241,11 @@ fn unhosted_slots_by_shard(context: &NodeContext, slots: &[Slot]) -> BTreeMap<u3
     foreign
 }
 
-async fn hand_over_slots(context: &Arc<NodeContext>, group: u32, slots: Vec<Slot>) -> Result<(), ServeError> {
+async fn hand_over_keys_of_slots(
+    context: &Arc<NodeContext>,
+    group: u32,
+    slots: Vec<Slot>,
+) -> Result<(), ServeError> {
     let listed = slots.clone();
     let listing = context
         .customers

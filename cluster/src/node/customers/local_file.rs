@@ -276,7 +276,7 @@ async fn sync_with_peer(context: &NodeContext, peer: (NodeId, &str)) -> Result<(
         let remote = decode_u64s(&context.router.send_customer_sync_request(peer, &request).await?);
         let local: std::collections::HashMap<u64, u64> =
             context.with_local_file(move |store| store.bucket_versions(bucket)).await?.into_iter().collect();
-        let kind = CustomerStore::bucket_kind(bucket);
+        let kind = CustomerStore::entry_kind_of_bucket(bucket);
         let is_newer = |pair: &&[u64]| local.get(&pair[0]).is_none_or(|known| *known < pair[1]);
         let newer: Vec<u64> = remote.chunks_exact(2).filter(is_newer).map(|pair| pair[0]).collect();
         for batch in newer.chunks(READ_BATCH_MAX) {

@@ -11,7 +11,7 @@
 
 use super::changes::CustomerWritePlan;
 use super::key_ring::StoredKey;
-use super::protocol::{self, CustomerLeaderRequest, MESSAGE_RECORDS_BYTES};
+use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
 use super::replicates_customer_records;
 use crate::directory::Directory;
 use crate::error::ServeError;
@@ -34,9 +34,11 @@ const LOCAL_FILE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const IMPORT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The number of the local file's buckets that are read at a time. The buckets of customer details precede all
 /// buckets of payment texts.
-const BUCKETS_PER_STEP: usize = 512;
-const _: () =
-    assert!((TOTAL_BUCKET_COUNT / 2).is_multiple_of(BUCKETS_PER_STEP), "a step has entries of one kind");
+const BUCKETS_PER_IMPORT_STEP: usize = 512;
+const _: () = assert!(
+    (TOTAL_BUCKET_COUNT / 2).is_multiple_of(BUCKETS_PER_IMPORT_STEP),
+    "a step has entries of one kind"
+);
 /// The approximate size of an entry without its content, in a message or a command.
 const ENTRY_OVERHEAD_BYTES: usize = 64;
 
@@ -88,15 +90,17 @@ fn read_import_chunks(
     first_bucket: usize,
 ) -> std::io::Result<BTreeMap<u32, Vec<Vec<SealedEntry>>>> {
     let (mut chunks, mut sizes) = (BTreeMap::<u32, Vec<Vec<SealedEntry>>>::new(), BTreeMap::new());
-    for bucket in first_bucket..first_bucket + BUCKETS_PER_STEP {
+    for bucket in first_bucket..first_bucket + BUCKETS_PER_IMPORT_STEP {
         for entry in store.bucket_entries(bucket)? {
             let Some(group) = record_id_of_entry(&entry).and_then(|id| directory.shard_of_slot(id.slot()))
             else {
                 continue;
             };
-            let (chunks, size) =
-                (chunks.entry(group.0).or_default(), sizes.entry(group.0).or_insert(MESSAGE_RECORDS_BYTES));
-            if *size >= MESSAGE_RECORDS_BYTES {
+            let (chunks, size) = (
+                chunks.entry(group.0).or_default(),
+                sizes.entry(group.0).or_insert(RECORD_BYTES_PER_MESSAGE),
+            );
+            if *size >= RECORD_BYTES_PER_MESSAGE {
                 chunks.push(Vec::new());
                 *size = 0;
             }
@@ -111,7 +115,7 @@ impl NodeContext {
     /// Checks that this node, as a shard's leader, can change records, and migrates the shard if necessary.
     pub(super) async fn ensure_migrated(self: &Arc<Self>, group: GroupId) -> Result<(), ServeError> {
         self.check_site_is_writable()?;
-        if self.replica_view(group).await?.records.is_migrated() {
+        if self.read_local_replica_records(group).await?.records.is_migrated() {
             return Ok(());
         }
         // A large migration outlasts the request that starts it.
@@ -123,7 +127,7 @@ impl NodeContext {
     async fn migrate_shard(self: &Arc<Self>, group: GroupId) -> Result<(), ServeError> {
         let state = self.customers.leader_state(group);
         let _changing = state.changing.lock().await;
-        let view = self.leader_view(group).await?;
+        let view = self.read_records_as_leader(group).await?;
         if view.records.is_migrated() {
             return Ok(());
         }
@@ -137,7 +141,7 @@ impl NodeContext {
         } else {
             self.router.directory()
         };
-        for first_bucket in (0..TOTAL_BUCKET_COUNT).step_by(BUCKETS_PER_STEP) {
+        for first_bucket in (0..TOTAL_BUCKET_COUNT).step_by(BUCKETS_PER_IMPORT_STEP) {
             let directory = directory.clone();
             let mut chunks = self
                 .with_local_file(move |store| read_import_chunks(store, &directory, first_bucket))
@@ -157,7 +161,7 @@ impl NodeContext {
         group: GroupId,
         entries: &[SealedEntry],
     ) -> Result<(), ServeError> {
-        let (view, mut plan) = (self.leader_view(group).await?, CustomerWritePlan::default());
+        let (view, mut plan) = (self.read_records_as_leader(group).await?, CustomerWritePlan::default());
         plan.command.id = Uuid::new_v4().as_u128();
         for entry in entries {
             let Some(id) = record_id_of_entry(entry) else { continue };
@@ -210,7 +214,7 @@ impl NodeContext {
         }
         join_all(migrations).await.into_iter().collect::<Result<(), _>>()?;
         let digests = self.reload_local_file().await?;
-        for first_bucket in (0..TOTAL_BUCKET_COUNT).step_by(BUCKETS_PER_STEP) {
+        for first_bucket in (0..TOTAL_BUCKET_COUNT).step_by(BUCKETS_PER_IMPORT_STEP) {
             let directory = directory.clone();
             let step = self
                 .with_local_file(move |store| read_import_chunks(store, &directory, first_bucket))

@@ -9,7 +9,7 @@ use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::shard::customer_records::{CustomerRecordId, CustomerRecords};
 use fen_book::home::Slot;
-use fen_customers::{FoundCustomer, SearchIndex};
+use fen_customers::{CustomerSearchHit, SearchIndex};
 use fen_raft::GroupId;
 use std::collections::BTreeSet;
 use std::sync::PoisonError;
@@ -69,7 +69,7 @@ impl CustomerNameIndex {
                 .take(CUSTOMERS_PER_DECRYPT_BATCH)
                 .map(CustomerRecordId::for_customer_details)
                 .collect();
-            let mut entries = context.sealed_entries(group, records, &ids).await?;
+            let mut entries = context.encrypted_entries_with_keys(group, records, &ids).await?;
             let mut changes = Vec::new();
             for id in ids {
                 let entry = entries.remove(&id);
@@ -120,7 +120,7 @@ impl NodeContext {
         group: GroupId,
         records: &CustomerRecords,
         (text, limit): (&str, usize),
-    ) -> Result<Vec<FoundCustomer>, ServeError> {
+    ) -> Result<Vec<CustomerSearchHit>, ServeError> {
         let state = self.customers.leader_state(group);
         let mut index = state.index.lock().await;
         index.refresh(self, group, records).await?;
@@ -132,7 +132,7 @@ impl NodeContext {
             .collect();
         drop(index);
         let candidates = self.read_records(group, records, &ids).await?.into_iter();
-        let candidates = candidates.map(|(id, details)| FoundCustomer { customer: id.customer, details });
+        let candidates = candidates.map(|(id, details)| CustomerSearchHit { customer: id.customer, details });
         Ok(SearchIndex::best_matches(candidates.collect(), text, limit))
     }
 }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub(super) const CUSTOMER_MESSAGE_TAG: u8 = 5;
 
 /// The approximate size of the records in one message.
-pub(super) const MESSAGE_RECORDS_BYTES: usize = 256 << 10;
+pub(super) const RECORD_BYTES_PER_MESSAGE: usize = 256 << 10;
 
 /// A request to a shard's leader.
 #[derive(Serialize, Deserialize)]

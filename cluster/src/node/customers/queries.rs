@@ -1,6 +1,6 @@
 //! Serves requests about customer records on a shard's leader. Reads are linearizable.
 
-use super::protocol::{self, CustomerLeaderRequest, MESSAGE_RECORDS_BYTES};
+use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
 use super::run_blocking;
 use crate::error::ServeError;
 use crate::node::NodeContext;
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Returns whether a shard serves what a query's sender expects. If not, a split is ending and the sender retries.
-fn serves_query(view: &CustomerRecordsView, request: &CustomerRequest, expected_slots: u32) -> bool {
+fn serves_expected_slots(view: &CustomerRecordsView, request: &CustomerRequest, expected_slots: u32) -> bool {
     if let CustomerRequest::Names(customers) = request {
         return customers.iter().all(|customer| view.serves_slot(slot_of_customer(*customer)));
     }
@@ -57,17 +57,17 @@ impl NodeContext {
         request: CustomerRequest,
         expected_slots: u32,
     ) -> Result<CustomerReply, ServeError> {
-        let mut view = self.leader_view(group).await?;
+        let mut view = self.read_records_as_leader(group).await?;
         if !view.records.is_migrated() {
             let reply = self.query_unmigrated_shard(group, request.clone()).await?;
             // The local file is removed after the migration, so the reply is valid only if the shard is still not
             // migrated.
-            view = self.leader_view(group).await?;
-            if !view.records.is_migrated() && serves_query(&view, &request, expected_slots) {
+            view = self.read_records_as_leader(group).await?;
+            if !view.records.is_migrated() && serves_expected_slots(&view, &request, expected_slots) {
                 return Ok(reply);
             }
         }
-        if !serves_query(&view, &request, expected_slots) {
+        if !serves_expected_slots(&view, &request, expected_slots) {
             return Err(ServeError::Busy);
         }
         let records = &view.records;
@@ -111,7 +111,7 @@ impl NodeContext {
         records: &CustomerRecords,
         ids: &[CustomerRecordId],
     ) -> Result<BTreeMap<CustomerRecordId, CustomerDetails>, ServeError> {
-        let entries = self.sealed_entries(group, records, ids).await?;
+        let entries = self.encrypted_entries_with_keys(group, records, ids).await?;
         run_blocking(move || entries.into_iter().map(|(id, entry)| Ok((id, entry.open()?))).collect()).await
     }
 
@@ -134,12 +134,12 @@ impl NodeContext {
         from: usize,
         to: usize,
     ) -> Result<EntryPage, ServeError> {
-        let mut view = self.leader_view(group).await?;
+        let mut view = self.read_records_as_leader(group).await?;
         // A standby cannot migrate a shard, and need not if it has no local file.
         let can_skip = self.check_site_is_writable().is_err() && !self.customers.local_file.exists();
         if !view.records.is_migrated() && !can_skip {
             self.ensure_migrated(group).await?;
-            view = self.leader_view(group).await?;
+            view = self.read_records_as_leader(group).await?;
         }
         let (mut ids, mut bytes, mut next) = (Vec::new(), 0, from);
         for slot in all_slots().get(from..to).ok_or_else(protocol::malformed_message_error)? {
@@ -151,12 +151,12 @@ impl NodeContext {
                 bytes += record.content.len();
             }
             next += 1;
-            if bytes >= MESSAGE_RECORDS_BYTES {
+            if bytes >= RECORD_BYTES_PER_MESSAGE {
                 break;
             }
         }
         let entries: Vec<SealedEntry> =
-            self.sealed_entries(group, &view.records, &ids).await?.into_values().collect();
+            self.encrypted_entries_with_keys(group, &view.records, &ids).await?.into_values().collect();
         Ok(EntryPage { entries: protocol::encode_entries(&entries), next: Some(next) })
     }
 }

@@ -5,7 +5,7 @@
 //! other request goes only to its customers' shards. A change of customers on several shards is not atomic.
 
 use super::changes::missing_name_error;
-use super::protocol::{self, CustomerLeaderRequest, MESSAGE_RECORDS_BYTES};
+use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
 use super::replicates_customer_records;
 use crate::clock::ProposalClock as _;
 use crate::directory::Directory;
@@ -16,7 +16,7 @@ use crate::shard::customer_records::{all_slots, slot_of_customer};
 use fen_book::home::Slot;
 use fen_customers::{
     CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryPage,
-    SearchIndex, TOTAL_BUCKET_COUNT, build_purpose_entry,
+    SearchIndex, TOTAL_BUCKET_COUNT, build_payment_purpose_entry,
 };
 use fen_raft::GroupId;
 use futures_util::StreamExt as _;
@@ -57,10 +57,10 @@ fn is_busy<T>(result: &Result<T, ServeError>) -> bool {
 }
 
 /// Returns how many of the first changes go into one message: at least one, if there is any.
-fn change_count_for_message(changes: &[(u64, CustomerDetails)]) -> usize {
+fn changes_fitting_one_message(changes: &[(u64, CustomerDetails)]) -> usize {
     let mut bytes = 0;
     let has_room = |change: &&(u64, CustomerDetails)| {
-        let is_full = bytes >= MESSAGE_RECORDS_BYTES;
+        let is_full = bytes >= RECORD_BYTES_PER_MESSAGE;
         bytes += protocol::encode(change).len();
         !is_full
     };
@@ -85,7 +85,7 @@ impl NodeContext {
     /// Returns whether customer records are stored in the shards rather than in local files. A negative result is
     /// confirmed with a linearizable read: a node that has just started may not know of the upgrade yet, and its
     /// local file may still have customers who were erased since.
-    async fn shards_hold_customers(&self, deadline: Instant) -> Result<bool, ServeError> {
+    async fn are_customers_stored_in_shards(&self, deadline: Instant) -> Result<bool, ServeError> {
         if replicates_customer_records(&self.router.directory()) {
             return Ok(true);
         }
@@ -105,7 +105,7 @@ impl NodeContext {
         if is_change {
             self.check_site_is_writable()?;
         }
-        if !self.shards_hold_customers(deadline).await? {
+        if !self.are_customers_stored_in_shards(deadline).await? {
             if !is_change {
                 return self.with_local_file(move |store| store.query(&request)).await;
             }
@@ -134,7 +134,7 @@ impl NodeContext {
     ) -> Result<CustomerReply, ServeError> {
         let directory = self.router.directory();
         if let CustomerRequest::Explain { payer, text, .. } = &request {
-            check_fields(&build_purpose_entry(*payer, text))?;
+            check_fields(&build_payment_purpose_entry(*payer, text))?;
         }
         match request {
             CustomerRequest::Read(customer) => {
@@ -193,7 +193,7 @@ impl NodeContext {
     }
 
     /// Returns whether so many of a shard's nodes have stopped responding that it cannot have a leader.
-    fn is_known_down(&self, directory: &Directory, group: GroupId) -> bool {
+    fn has_shard_lost_quorum(&self, directory: &Directory, group: GroupId) -> bool {
         directory.shard_entry(group).is_some_and(|shard| {
             let silent = shard.holders.iter().filter(|node| self.router.clocks().is_unresponsive(**node));
             silent.count() * 2 > shard.holders.len()
@@ -216,7 +216,7 @@ impl NodeContext {
         let mut requests = Vec::new();
         for (shard, part) in &by_shard {
             // Console pages and documents omit names that are unavailable, and should not wait for them.
-            let is_down = self.is_known_down(directory, GroupId(*shard));
+            let is_down = self.has_shard_lost_quorum(directory, GroupId(*shard));
             let deadline = if is_down { deadline.min(Instant::now() + RETRY_DELAY) } else { deadline };
             requests.push(self.query_customers_on_shard(
                 directory,
@@ -250,7 +250,7 @@ impl NodeContext {
         let mut missing: Vec<u32> = directory.shards.iter().map(|shard| shard.group).collect();
         let (mut replies, mut cutoff, mut last_error) = (BTreeMap::new(), None, None);
         while replies.is_empty()
-            || !missing.iter().all(|shard| self.is_known_down(directory, GroupId(*shard)))
+            || !missing.iter().all(|shard| self.has_shard_lost_quorum(directory, GroupId(*shard)))
         {
             let next = tokio::select! {
                 next = pending.next() => next,
@@ -317,7 +317,7 @@ impl NodeContext {
         limit: usize,
         deadline: Instant,
     ) -> Result<CustomerMatches, ServeError> {
-        if !self.shards_hold_customers(deadline).await? {
+        if !self.are_customers_stored_in_shards(deadline).await? {
             let reply = self
                 .with_local_file(move |store| store.query(&CustomerRequest::Find { text, limit }))
                 .await?;
@@ -401,7 +401,7 @@ impl NodeContext {
         mut changes: CustomerDetailChanges,
         deadline: Instant,
     ) -> Result<CustomerDetailChanges, ServeError> {
-        let mut count = change_count_for_message(&changes);
+        let mut count = changes_fitting_one_message(&changes);
         while let Some((first, _)) = changes.first() {
             // The same customers get the same idempotency key in every attempt.
             let id = id ^ (u128::from(*first) << 64) ^ count as u128;
@@ -416,7 +416,7 @@ impl NodeContext {
             }
             if result?.is_some() {
                 changes.drain(..count);
-                count = change_count_for_message(&changes);
+                count = changes_fitting_one_message(&changes);
             } else {
                 // The changes did not fit into one log entry, so send half as many. Even a small change rewrites
                 // the whole record, whose size only the leader knows.
@@ -432,7 +432,7 @@ impl NodeContext {
         cursor: usize,
         deadline: Instant,
     ) -> Result<EntryPage, ServeError> {
-        if !self.shards_hold_customers(deadline).await? {
+        if !self.are_customers_stored_in_shards(deadline).await? {
             return self.with_local_file(move |store| export_buckets(store, cursor)).await;
         }
         let from = if cursor == 0 { Some(0) } else { cursor.checked_sub(FIRST_SLOT_EXPORT_CURSOR) };
@@ -462,7 +462,7 @@ impl NodeContext {
 
 fn export_buckets(store: &CustomerStore, from: usize) -> std::io::Result<EntryPage> {
     let (mut entries, mut bytes, mut next) = (Vec::new(), 0, from);
-    while next < TOTAL_BUCKET_COUNT && bytes < MESSAGE_RECORDS_BYTES {
+    while next < TOTAL_BUCKET_COUNT && bytes < RECORD_BYTES_PER_MESSAGE {
         let bucket = store.bucket_entries(next)?;
         bytes += bucket.iter().map(|entry| entry.content().len()).sum::<usize>();
         entries.extend(bucket);

@@ -1,7 +1,7 @@
 //! A background task that copies the logs of a node's groups into the archive. Nothing waits for it.
 //!
 //! **Writers.** The leader writes each file as soon as it is complete. Any other replica writes once the
-//! leader has not for [`FOLLOWER_TAKEOVER_WINDOWS`] windows, since the leader's archive may be unavailable or not
+//! leader has not for [`FOLLOWER_ARCHIVE_DELAY_WINDOWS`] windows, since the leader's archive may be unavailable or not
 //! configured. No coordination is needed, because a file's path and contents depend only on the log.
 //!
 //! **Invariants.** The archiver has no state outside the log and the archive, so it starts afresh after every
@@ -40,12 +40,12 @@ use tokio::time::Instant;
 /// The interval between rounds.
 const ARCHIVE_ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of windows after which other replicas write what the leader has not.
-const FOLLOWER_TAKEOVER_WINDOWS: u64 = 3;
+const FOLLOWER_ARCHIVE_DELAY_WINDOWS: u64 = 3;
 /// The number of windows after which a leader whose log starts too late skips the missing entries, because no
 /// other replica has them either.
-const GAP_TIMEOUT_WINDOWS: u64 = 10;
-/// No log is retained for the archive when less than `1 / FREE_SPACE_DIVISOR` of the disk is free.
-const FREE_SPACE_DIVISOR: u64 = 20;
+const ARCHIVE_GAP_TIMEOUT_WINDOWS: u64 = 10;
+/// No log is retained for the archive when less than `1 / MIN_FREE_DISK_DIVISOR` of the disk is free.
+const MIN_FREE_DISK_DIVISOR: u64 = 20;
 /// The interval between probes of the archive's storage after a probe has failed.
 const STORAGE_PROBE_INTERVAL: Duration = Duration::from_secs(10);
 /// The timeout for committing an idle entry, which ends the current time window of an inactive log.
@@ -222,9 +222,9 @@ impl LogArchiver {
         state.failing_since = (!error.is_empty()).then(|| state.failing_since.unwrap_or_else(Instant::now));
         let unarchived_since = state.first_unarchived.map(|(_, since)| since);
         // A replica that does not write can only observe whether others make progress.
-        let others_stalled_since = state
-            .stalled_since
-            .filter(|since| since.elapsed() > self.duration_of_windows(FOLLOWER_TAKEOVER_WINDOWS));
+        let others_stalled_since = state.stalled_since.filter(|since| {
+            since.elapsed() > self.archive_windows_to_duration(FOLLOWER_ARCHIVE_DELAY_WINDOWS)
+        });
         let since = if group.status().is_leader { unarchived_since } else { others_stalled_since };
         // If the archive cannot even be read, its lag is unknown.
         state.status = ArchiveStatus {
@@ -246,7 +246,7 @@ impl LogArchiver {
         let (disk, location, writer) = (self.disk.clone(), self.directory.clone(), self.router.node().0);
         let directory = group_dir(self.log_owner(GroupId::DIRECTORY));
         let probe = move || {
-            fen_objects::check_mount(&location)?;
+            fen_objects::reject_mounted_bucket(&location)?;
             fen_objects::probe_storage_guarantees(&*disk, &directory, writer)
         };
         let result = self.executor.run_blocking(probe).await?.map_err(ProbeError::from);
@@ -257,10 +257,10 @@ impl LogArchiver {
     /// Returns whether the node's disk is too full to retain any log for the archive.
     fn is_low_on_space(&self) -> bool {
         let stats = rustix::fs::statvfs(&self.data);
-        stats.is_ok_and(|disk| disk.f_bavail.saturating_mul(FREE_SPACE_DIVISOR) < disk.f_blocks)
+        stats.is_ok_and(|disk| disk.f_bavail.saturating_mul(MIN_FREE_DISK_DIVISOR) < disk.f_blocks)
     }
 
-    fn duration_of_windows(&self, count: u64) -> Duration {
+    fn archive_windows_to_duration(&self, count: u64) -> Duration {
         Duration::from_nanos(self.window.saturating_mul(count))
     }
 
@@ -276,7 +276,7 @@ impl LogArchiver {
             term == status.term
                 && state.gap_since.is_none()
                 && !status.is_leader
-                && at.elapsed() < self.duration_of_windows(1)
+                && at.elapsed() < self.archive_windows_to_duration(1)
         });
         if !is_known {
             self.refresh_position(state, group.id()).await?;
@@ -284,9 +284,9 @@ impl LogArchiver {
         }
         let writes = status.is_leader
             || state.is_diverged
-            || state
-                .stalled_since
-                .is_some_and(|since| since.elapsed() > self.duration_of_windows(FOLLOWER_TAKEOVER_WINDOWS));
+            || state.stalled_since.is_some_and(|since| {
+                since.elapsed() > self.archive_windows_to_duration(FOLLOWER_ARCHIVE_DELAY_WINDOWS)
+            });
         if writes {
             if !state.is_verified {
                 self.verify(state, group).await?;
@@ -302,7 +302,9 @@ impl LogArchiver {
         }
         // An idle log gets an entry that closes the last file and shows readers that nothing is missing.
         if status.is_leader
-            && state.last_entry.is_none_or(|(_, since)| since.elapsed() >= self.duration_of_windows(1))
+            && state
+                .last_entry
+                .is_none_or(|(_, since)| since.elapsed() >= self.archive_windows_to_duration(1))
         {
             // If the group cannot commit or leadership has moved, the archive is unharmed and the next round
             // retries.
@@ -326,7 +328,7 @@ impl LogArchiver {
             ArchiveContinuity::Same { previous } => {
                 if group.id() == GroupId::DIRECTORY {
                     let (disk, writer, window) =
-                        (self.disk.clone(), self.router.node().0, self.duration_of_windows(1));
+                        (self.disk.clone(), self.router.node().0, self.archive_windows_to_duration(1));
                     self.run_blocking(move || {
                         interval::publish_archive_interval(&*disk, owner.cluster, window, writer)
                     })
@@ -343,7 +345,7 @@ impl LogArchiver {
                 // Forget this archive, so that an empty one in its place is used without a restart.
                 (state.is_diverged, state.position, state.has_files, state.last_check) =
                     (true, ArchivePosition::default(), false, None);
-                if !end.is_marked() {
+                if !end.has_diverged_marker() {
                     let (disk, writer, next) = (self.disk.clone(), self.router.node().0, end.next());
                     self.run_blocking(move || continuity::mark_diverged(&*disk, owner, next, writer)).await?;
                 }
@@ -408,7 +410,7 @@ impl LogArchiver {
             next = last.position.index + 1;
             state.last_entry = Some(with_first_seen_time(last.position.index, state.last_entry));
             pending.extend(chunk);
-            Self::track_unarchived(state, id, &pending);
+            Self::track_first_unarchived_entry(state, id, &pending);
             while let Some(count) =
                 next_file_entry_count(pending.iter().map(|entry| entry_boundary_info(id, entry)), self.window)
             {
@@ -419,7 +421,7 @@ impl LogArchiver {
                 state.position =
                     ArchivePosition { next: written.last + 1, time: written.time.max(state.position.time) };
                 state.has_files = true;
-                Self::track_unarchived(state, id, &pending);
+                Self::track_first_unarchived_entry(state, id, &pending);
             }
         }
         let idle = pending.iter().take_while(|entry| entry_boundary_info(id, entry).is_idle);
@@ -434,7 +436,11 @@ impl LogArchiver {
         Ok(())
     }
 
-    fn track_unarchived(state: &mut GroupArchiveState, group: GroupId, pending: &[CommittedEntry]) {
+    fn track_first_unarchived_entry(
+        state: &mut GroupArchiveState,
+        group: GroupId,
+        pending: &[CommittedEntry],
+    ) {
         let first = pending.iter().find(|entry| !entry_boundary_info(group, entry).is_idle);
         state.first_unarchived =
             first.map(|entry| with_first_seen_time(entry.position.index, state.first_unarchived));
@@ -455,7 +461,7 @@ impl LogArchiver {
         if state.has_files {
             let missing = MissingEntriesError { first: state.position.next, last: first_index - 1 };
             let since = state.gap_since.get_or_insert_with(Instant::now);
-            if since.elapsed() < self.duration_of_windows(GAP_TIMEOUT_WINDOWS) {
+            if since.elapsed() < self.archive_windows_to_duration(ARCHIVE_GAP_TIMEOUT_WINDOWS) {
                 return Err(ArchiverError::Gap(missing));
             }
             metrics::counter!("fen_archive_gaps_total").increment(1);
@@ -480,7 +486,7 @@ impl LogArchiver {
         let write = move || {
             let entries: Vec<files::ArchivedLogEntry<'_>> =
                 entries.iter().map(|entry| to_archive_entry(group, entry)).collect();
-            let (range, bytes) = files::encode_after(owner, previous, &entries);
+            let (range, bytes) = files::encode_with_previous_digest(owner, previous, &entries);
             let path = range_file_path(owner, &range);
             let bucket = group_dir(owner).join(files::range_directory(range.first));
             let is_new_bucket = disk.list(&bucket).is_err();

@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn file_ends_with_its_window_and_idle_entries_complete_none() {
+    fn archive_file_ends_at_time_window_unless_it_has_only_idle_entries() {
         let busy = |timestamp| (timestamp, false);
         let idle = |timestamp| (timestamp, true);
         assert_eq!(
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn long_entries_fill_a_file() {
+    fn archive_file_ends_at_its_size_limit() {
         let entry = |index| EntryBoundaryInfo { index, timestamp: 5, bytes: 20 << 20, is_idle: false };
         assert_eq!(next_file_entry_count([entry(1)], 10), None);
         assert_eq!(next_file_entry_count([entry(1), entry(2)], 10), Some(1));

@@ -60,14 +60,14 @@ impl ArchivePosition {
 }
 
 /// The first bucket that is not full, and the ranges in the full buckets.
-type FullBuckets = (u64, Vec<(u64, u64, u64, u64)>);
+type FullArchiveBuckets = (u64, Vec<(u64, u64, u64, u64)>);
 
 impl LogArchiveCatalogue {
     /// Lists all of a group's ranges in an archive. The result is empty for an unknown group.
     pub(crate) fn open(disk: &dyn Disk, owner: LogOwner) -> Result<Self, ArchiveError> {
         let directory = group_dir(owner);
         let stored = read_file(disk, &directory.join("catalogue"))?;
-        let (open_bucket, full): FullBuckets = stored
+        let (open_bucket, full): FullArchiveBuckets = stored
             .and_then(|bytes| cold::decode_table(POSITION_FORMAT_VERSION, &bytes, checksum))
             .unwrap_or_default();
         let to_range = |(first, last, time, bytes)| LogRange { first, last, time, bytes };
@@ -106,7 +106,7 @@ impl LogArchiveCatalogue {
         let open_bucket: u64 = open_bucket.unwrap_or(0);
         let is_full = |range: &&LogRange| bucket_number(range.first) < open_bucket;
         let full = self.ranges.iter().filter(is_full);
-        let full: FullBuckets =
+        let full: FullArchiveBuckets =
             (open_bucket, full.map(|range| (range.first, range.last, range.time, range.bytes)).collect());
         files::write_file_atomically(
             disk,
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn chain_is_found_with_and_without_catalogue() {
+    fn contiguous_log_ranges_are_found_with_and_without_catalogue() {
         let disk = MemoryDisk::new();
         assert!(chained_ranges_from(&disk, 0).is_empty());
         for (first, last) in [(1, 9), (5, 12), (10, 70_000), (70_001, 70_004), (70_010, 70_011)] {

@@ -17,7 +17,7 @@ use std::num::NonZeroU64;
 use thiserror::Error;
 
 /// The entries of an archive file, and its link to the entry before them.
-pub(crate) struct LinkedEntries {
+pub(crate) struct HashLinkedEntries {
     /// The digest of the entry before the first one, if recorded.
     pub(crate) previous: Option<NonZeroU64>,
     /// Contiguous entries.
@@ -69,7 +69,7 @@ impl VerifiedLogChain {
     }
 
     /// Verifies the next file, which may overlap the one before. After an error the chain is unchanged.
-    pub(crate) fn extend(&mut self, file: &LinkedEntries) -> Result<(), DivergedHistoryError> {
+    pub(crate) fn extend(&mut self, file: &HashLinkedEntries) -> Result<(), DivergedHistoryError> {
         let (Some(first), Some(last)) = (file.entries.first(), file.entries.last()) else { return Ok(()) };
         if let Some((tip, tip_digest)) = self.tip
             && first.position.index == tip.index + 1
@@ -111,8 +111,11 @@ mod tests {
         CommittedEntry { position: LogPosition { term, index }, kind: 2, timestamp: time, body }
     }
 
-    fn sample_linked_entries(previous: Option<&CommittedEntry>, entries: &[CommittedEntry]) -> LinkedEntries {
-        LinkedEntries { previous: previous.map(entry_digest), entries: entries.to_vec() }
+    fn sample_linked_entries(
+        previous: Option<&CommittedEntry>,
+        entries: &[CommittedEntry],
+    ) -> HashLinkedEntries {
+        HashLinkedEntries { previous: previous.map(entry_digest), entries: entries.to_vec() }
     }
 
     #[test]

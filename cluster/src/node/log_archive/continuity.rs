@@ -64,7 +64,7 @@ pub(super) struct ArchiveEnd {
     next: u64,
     /// The entries of the last file; empty if there is none or it is corrupt.
     entries: Vec<CommittedEntry>,
-    is_marked: bool,
+    has_diverged_marker: bool,
 }
 
 impl ArchiveEnd {
@@ -77,15 +77,15 @@ impl ArchiveEnd {
             Some(Err(error)) => return Err(error),
         };
         let next = file.map_or(0, |file| file.last + 1).max(resume_at);
-        Ok(Self { resume_at, next, entries, is_marked: has_diverged(disk, owner, next)? })
+        Ok(Self { resume_at, next, entries, has_diverged_marker: has_diverged(disk, owner, next)? })
     }
 
     pub(super) fn next(&self) -> u64 {
         self.next
     }
 
-    pub(super) fn is_marked(&self) -> bool {
-        self.is_marked
+    pub(super) fn has_diverged_marker(&self) -> bool {
+        self.has_diverged_marker
     }
 
     pub(super) async fn compare_with_log<M: StateMachine>(
@@ -99,10 +99,11 @@ impl ArchiveEnd {
         let is_same = if last < group.first_log_index() {
             // The archive's last entry has been purged from the log. At most its term is left to compare.
             let purged = group.status().purged.filter(|purged| purged.index == last);
-            !self.is_marked
+            !self.has_diverged_marker
                 && purged.zip(archived).is_none_or(|(purged, archived)| purged == archived.position)
         } else if let Some(own) = read_committed_entry(group, last).await? {
-            archived.map_or(!self.is_marked, |archived| entry_digest(archived) == entry_digest(&own))
+            archived
+                .map_or(!self.has_diverged_marker, |archived| entry_digest(archived) == entry_digest(&own))
         } else {
             // The archive was read first, so a confirmed leader of the same history has committed all of it.
             return Ok(match tokio::time::timeout(READ_INDEX_TIMEOUT, group.read_index()).await {

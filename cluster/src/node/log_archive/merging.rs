@@ -10,7 +10,7 @@
 //! unchanged.
 
 use super::boundaries::{ARCHIVE_FILE_BYTES_MAX, ENTRIES_PER_ARCHIVE_BLOCK};
-use super::chain::{LinkedEntries, VerifiedLogChain, entry_digest};
+use super::chain::{HashLinkedEntries, VerifiedLogChain, entry_digest};
 use super::file_ops::{read_file, remove};
 use super::{LogArchiveCatalogue, from_archive_entry, group_dir, range_file_path};
 use fen_store::disk::Disk;
@@ -92,7 +92,7 @@ fn merge(
                 let previous = files::read_previous_digest(owner, bytes, &file.name())?;
                 // Merging drops the hash links between the merged files, so it must not hide a broken link.
                 let linked =
-                    LinkedEntries { previous, entries: decoded.iter().map(from_archive_entry).collect() };
+                    HashLinkedEntries { previous, entries: decoded.iter().map(from_archive_entry).collect() };
                 if let Err(error) = chain.extend(&linked) {
                     tracing::warn!(%error, "log archive files are not merged");
                     return Ok(None);
@@ -109,13 +109,17 @@ fn merge(
             }
         }
     }
-    let (merged, bytes) = files::encode_after(owner, link, &entries);
+    let (merged, bytes) = files::encode_with_previous_digest(owner, link, &entries);
     files::write_file_atomically(disk, &range_file_path(owner, &merged), &bytes, writer)?;
     Ok(Some(merged))
 }
 
 /// Reads a file's entries. If the file has been merged since it was listed, reads them from the merged file.
-pub(crate) fn read(disk: &dyn Disk, owner: LogOwner, file: &LogRange) -> Result<LinkedEntries, ArchiveError> {
+pub(crate) fn read(
+    disk: &dyn Disk,
+    owner: LogOwner,
+    file: &LogRange,
+) -> Result<HashLinkedEntries, ArchiveError> {
     let path = range_file_path(owner, file);
     let (path, bytes) = if let Some(bytes) = read_file(disk, &path)? {
         (path, bytes)
@@ -136,7 +140,7 @@ pub(crate) fn read(disk: &dyn Disk, owner: LogOwner, file: &LogRange) -> Result<
         None => files::read_previous_digest(owner, &bytes, &name)?,
     };
     let selected = entries.iter().filter(|entry| (file.first..=file.last).contains(&entry.index));
-    Ok(LinkedEntries { previous, entries: selected.map(from_archive_entry).collect() })
+    Ok(HashLinkedEntries { previous, entries: selected.map(from_archive_entry).collect() })
 }
 
 #[cfg(test)]
@@ -197,7 +201,8 @@ mod tests {
             time: 0,
             body: b"other",
         };
-        let (last, bytes) = files::encode_after(SAMPLE_LOG_OWNER, std::num::NonZeroU64::new(1), &[entry]);
+        let (last, bytes) =
+            files::encode_with_previous_digest(SAMPLE_LOG_OWNER, std::num::NonZeroU64::new(1), &[entry]);
         files::write_file_atomically(&disk, &range_file_path(SAMPLE_LOG_OWNER, &last), &bytes, 1).unwrap();
         merge_completed_block_or_bucket(&disk, SAMPLE_LOG_OWNER, &last, 1).unwrap();
         assert_eq!(index_ranges(&disk).len(), 4);

@@ -5,8 +5,8 @@
 //! are fetched in the next round. No payment depends on this, so an unresponsive node is skipped until then.
 
 use super::{
-    CHUNK_BYTES_MAX, ERASED_EXTENSION, WITH_LOANS_EXTENSION, WITHOUT_LOANS_EXTENSION, digest_of_names,
-    parse_erased_range,
+    CHUNK_BYTES_MAX, ERASED_EXTENSION, LOAN_TEXTS_FILE_EXTENSION, PLAIN_TEXTS_FILE_EXTENSION,
+    digest_of_file_names, parse_erased_range,
 };
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
@@ -57,7 +57,7 @@ impl SyncPeer<'_> {
     /// Applies the peer's erasures and copies the texts that this node is missing.
     async fn sync_texts(&self) -> Result<(), ServeError> {
         let local = self.list_local_file_names().await?;
-        let local_digest = digest_of_names(&local);
+        let local_digest = digest_of_file_names(&local);
         let (mut missing, mut after) = (Vec::new(), String::new());
         loop {
             let lines = self
@@ -89,8 +89,8 @@ impl SyncPeer<'_> {
                 || local.contains(&format!("{key:032x}.{ERASED_EXTENSION}"))
         };
         for (key, kind) in stored {
-            if [WITHOUT_LOANS_EXTENSION, WITH_LOANS_EXTENSION].contains(&kind) && !is_erased(key) {
-                ignore_rejection(self.copy_file_texts(key, kind == WITH_LOANS_EXTENSION).await)?;
+            if [PLAIN_TEXTS_FILE_EXTENSION, LOAN_TEXTS_FILE_EXTENSION].contains(&kind) && !is_erased(key) {
+                ignore_rejection(self.copy_file_texts(key, kind == LOAN_TEXTS_FILE_EXTENSION).await)?;
             }
         }
         Ok(())

@@ -1,6 +1,6 @@
 //! The router's operations on payment texts.
 
-use super::{TEXT_KEYS_PER_RESPONSE_MAX, ids_message};
+use super::{TEXT_KEYS_PER_RESPONSE_MAX, keys_to_wire_ids};
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::peer_request::{PeerRequest, RemittanceTextsRequest};
@@ -109,6 +109,6 @@ impl ShardRouter {
                 .and_then(|response| crate::peer_request::decode_message::<wire::Ids>(response).ok());
             keys.extend(found.unwrap_or_default().ids.into_iter().map(|id| records::wide(Some(id))));
         }
-        ids_message(keys.into_iter().take(TEXT_KEYS_PER_RESPONSE_MAX))
+        keys_to_wire_ids(keys.into_iter().take(TEXT_KEYS_PER_RESPONSE_MAX))
     }
 }

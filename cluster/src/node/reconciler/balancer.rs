@@ -11,7 +11,7 @@ use crate::directory::placement::{
     ClusterPlacement, MovePurpose, NodeState, PlacedNode, PlacedShard, PlannedMove,
 };
 use crate::directory::{BalancerChange, Directory, DirectoryChange};
-use crate::node::clocks::SKEW_MAX_NS;
+use crate::node::clocks::CLOCK_SKEW_MAX_NS;
 use crate::node::plan::BalancerView;
 use crate::node::router::ShardRouter;
 use crate::peer_request::MembershipRequest;
@@ -106,7 +106,8 @@ impl BalancerTimers {
     }
 
     fn node_state(&self, node: u64, clock_offsets_ms: &BTreeMap<u64, i64>) -> NodeState {
-        let is_skewed = clock_offsets_ms.get(&node).is_some_and(|ms| ms.abs() > SKEW_MAX_NS / 1_000_000);
+        let is_skewed =
+            clock_offsets_ms.get(&node).is_some_and(|ms| ms.abs() > CLOCK_SKEW_MAX_NS / 1_000_000);
         let mut attempts = self.attempts.iter().filter(|((_, to), _)| *to == node);
         if self.is_down_for(node, self.config.lost_seconds) {
             NodeState::Lost
@@ -120,11 +121,11 @@ impl BalancerTimers {
     }
 
     /// Returns the seconds for which an operator's placement is still kept, if there is such a hold.
-    fn hold_remaining_seconds(&self) -> Option<u64> {
+    fn placement_hold_remaining_seconds(&self) -> Option<u64> {
         self.hold.map(|(_, since)| self.config.hold_seconds.saturating_sub(since.elapsed().as_secs()))
     }
 
-    fn settling_remaining_seconds(&self) -> u64 {
+    fn settle_delay_remaining_seconds(&self) -> u64 {
         let elapsed = self.conditions.as_ref().map_or(0, |(_, since)| since.elapsed().as_secs());
         self.config.settle_seconds.saturating_sub(elapsed)
     }
@@ -139,7 +140,7 @@ impl ReconcilerRound<'_> {
         let (state, placement) = (&self.directory.balancer, self.current_placement());
         let waiting = self.waiting_reason();
         let finish = DirectoryChange::Balancer(BalancerChange::Finish { revision: state.revision });
-        if self.timers.hold_remaining_seconds() == Some(0) {
+        if self.timers.placement_hold_remaining_seconds() == Some(0) {
             self.try_change_directory(&finish).await;
         } else if state.is_automatic || state.is_requested {
             let is_free = waiting.is_none();
@@ -149,7 +150,7 @@ impl ReconcilerRound<'_> {
                 None => {}
             }
         }
-        let held = self.timers.hold_remaining_seconds().map(|seconds| {
+        let held = self.timers.placement_hold_remaining_seconds().map(|seconds| {
             format!("shards that an operator placed stay where they are for another {seconds} s")
         });
         BalancerView { placement, waiting: waiting.or(held) }
@@ -163,13 +164,13 @@ impl ReconcilerRound<'_> {
             return Some("the balancer is paused".to_owned());
         }
         if state.hold.as_ref().is_some_and(|hold| hold.covers_all) {
-            let seconds = self.timers.hold_remaining_seconds().unwrap_or(0);
+            let seconds = self.timers.placement_hold_remaining_seconds().unwrap_or(0);
             return Some(format!("an operator's placement is kept for another {seconds} s"));
         }
         if !self.steps.is_empty() || has_moving_shard || !self.directory.leaving.is_empty() {
             return Some("another change is in progress".to_owned());
         }
-        let seconds = self.timers.settling_remaining_seconds();
+        let seconds = self.timers.settle_delay_remaining_seconds();
         (seconds > 0 && !state.is_requested).then(|| format!("the cluster settles for another {seconds} s"))
     }
 

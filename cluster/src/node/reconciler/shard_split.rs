@@ -74,7 +74,7 @@ impl ReconcilerRound<'_> {
                 .await;
                 return Ok(format!("all its nodes have a copy of shard {parent}"));
             }
-            self.submit_split_command(parent_id, kind::SPLIT_RELEASE_KIND, group, shard_split).await?;
+            self.submit_split_command(parent_id, kind::SPLIT_RELEASE_SLOTS_KIND, group, shard_split).await?;
             let response = self.request_from_leader(parent_id, &PeerRequest::ReadIndex).await?;
             let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
             let at = at.map_err(|_| {
@@ -94,7 +94,7 @@ impl ReconcilerRound<'_> {
             return self.record_new_shard_origin(group, parent).await;
         }
         self.submit_split_command(child_id, kind::SPLIT_TAKE_OVER_KIND, parent, shard_split).await?;
-        self.submit_split_command(parent_id, kind::SPLIT_CLOSE_KIND, group, shard_split).await?;
+        self.submit_split_command(parent_id, kind::SPLIT_STOP_SERVING_KIND, group, shard_split).await?;
         self.try_change_directory(&DirectoryChange::Open { group }).await;
         Ok(format!("it has taken over from shard {parent}"))
     }
@@ -142,7 +142,7 @@ impl ReconcilerRound<'_> {
             // `release` only if it has already applied one.
             self.submit_split_command(
                 GroupId(shard_split.parent),
-                kind::SPLIT_RELEASE_KIND,
+                kind::SPLIT_RELEASE_SLOTS_KIND,
                 group,
                 shard_split,
             )

@@ -3,10 +3,10 @@
 use super::ShardRouter;
 use crate::clock::ProposalClock;
 use crate::directory::{
-    DirectoryChange, registry_entry_batch, registry_entry_batch_at, registry_entry_batch_by,
+    DirectoryChange, registry_batch_with_log_time, registry_batch_with_requester, registry_entry_batch,
 };
 use crate::peer_request::{MembershipRequest, PeerRequest};
-use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
+use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use crate::shard::snapshot::CHUNK_BYTES_MAX;
 use bytes::Bytes;
@@ -64,9 +64,9 @@ impl ShardRouter {
                 let (now, log_time) = (self.clocks.now(), self.clocks.next_log_time());
                 let caller = Caller::current().filter(|_| self.directory().behaviour >= GRANTS_SINCE);
                 let entry_batch = if let Some(caller) = caller.and_then(|caller| caller.logged_identity()) {
-                    registry_entry_batch_by(log_time, now, caller.name(), &command)
+                    registry_batch_with_requester(log_time, now, caller.name(), &command)
                 } else if self.uses_log_time() {
-                    registry_entry_batch_at(log_time, now, &command)
+                    registry_batch_with_log_time(log_time, now, &command)
                 } else {
                     registry_entry_batch(now, &command)
                 };
@@ -103,8 +103,11 @@ impl ShardRouter {
                 // Only the leader has a plan. The read index confirms leadership or identifies the leader.
                 group.read_index().await?;
                 let directory = self.directory();
-                let steps =
-                    self.plan.lock().unwrap_or_else(PoisonError::into_inner).steps_for_directory(&directory);
+                let steps = self
+                    .plan
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .pending_reconciler_steps(&directory);
                 Ok(Bytes::from(wire::PlanReply { steps }.encode_to_vec()))
             }
             PeerRequest::RebalancePlan => {

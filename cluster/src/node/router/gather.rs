@@ -61,7 +61,7 @@ impl RecentShardOutages {
         }
     }
 
-    pub(crate) fn record_slow(&self, group: GroupId) {
+    pub(crate) fn record_slow_shard(&self, group: GroupId) {
         self.record_outage(group, ShardOutageKind::Slow);
     }
 
@@ -82,7 +82,7 @@ impl RecentShardOutages {
 }
 
 /// Returns all parts of a result, or an error that names every unavailable shard.
-pub(crate) fn require_all_parts<T>(parts: Vec<Result<T, ServeError>>) -> Result<Vec<T>, ServeError> {
+pub(crate) fn require_all_shard_results<T>(parts: Vec<Result<T, ServeError>>) -> Result<Vec<T>, ServeError> {
     let missing: Vec<u32> = parts.iter().filter_map(|part| part.as_ref().err()?.code().shard()).collect();
     let mut result: Result<Vec<T>, ServeError> = parts.into_iter().collect();
     if let (Err(ServeError::ShardUnavailable { reason, .. }), [_first, others @ ..]) =
@@ -117,7 +117,7 @@ impl ShardRouter {
                 Ok(next) => next,
                 Err(_elapsed) if !responses.is_empty() && is_certain(&responses) => {
                     for group in waiting {
-                        self.slow_shards.record_slow(group);
+                        self.slow_shards.record_slow_shard(group);
                     }
                     return Ok(responses);
                 }
@@ -138,7 +138,7 @@ impl ShardRouter {
         if errors.is_empty() || (!responses.is_empty() && is_certain(&responses)) {
             return Ok(responses);
         }
-        require_all_parts(errors).map(|_none| responses)
+        require_all_shard_results(errors).map(|_none| responses)
     }
 
     /// Runs a read, or returns `None` if its shard turns out to be down. A shard that is only slow is waited for.

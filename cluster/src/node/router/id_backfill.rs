@@ -23,7 +23,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The time after which a call stops listing pages, so that the reconciler's other work is not delayed.
-const ROUND_DURATION: Duration = Duration::from_secs(1);
+const BACKFILL_ROUND_TIME_MAX: Duration = Duration::from_secs(1);
 /// Timeout for one request.
 const STEP_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -66,7 +66,7 @@ impl ShardRouter {
         directory: &Directory,
         progress: &mut IdBackfillProgress,
     ) -> Result<Option<GroupId>, ServeError> {
-        let until = Instant::now() + ROUND_DURATION;
+        let until = Instant::now() + BACKFILL_ROUND_TIME_MAX;
         let mut incomplete = Vec::new();
         for shard in &directory.shards {
             let group = GroupId(shard.group);
@@ -102,7 +102,7 @@ impl ShardRouter {
             if listing.stage != BackfillStage::Pending {
                 return Ok(listing.stage);
             }
-            if directory.shard_split.is_some() || !directory.matches_listing_slots(group, &listing) {
+            if directory.shard_split.is_some() || !directory.response_matches_shard_slots(group, &listing) {
                 return Ok(BackfillStage::Pending);
             }
             let foreign =
@@ -123,7 +123,7 @@ impl ShardRouter {
 
     async fn submit_backfill_stage(&self, group: GroupId, stage: BackfillStage) -> Result<(), ServeError> {
         let body = Bytes::from(vec![stage.number()]);
-        self.submit_as_cluster(group, ADVANCE_BACKFILL_STAGE, body, Instant::now() + STEP_TIMEOUT)
+        self.submit_as_internal_caller(group, ADVANCE_BACKFILL_STAGE, body, Instant::now() + STEP_TIMEOUT)
             .await
             .map(drop)
     }

@@ -28,7 +28,7 @@ use crate::shard::books::ShardLedger;
 use crate::shard::id_entries::{
     self, BackfillStage, ForwardingRecordChange, IdEntry, IdPresence, IdQueryPurpose,
 };
-use crate::shard::new_ids::{self, OwnedId};
+use crate::shard::new_ids::{self, IdWithOwner};
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_book::Behaviour;
@@ -46,9 +46,9 @@ const ID_RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
 /// The work that a command's new ids require before it is logged.
 struct IdClaimPlan {
     /// The ids that the shard does not have yet.
-    unused: Vec<OwnedId>,
+    unused: Vec<IdWithOwner>,
     /// Those of them that need a forwarding record.
-    foreign: Vec<OwnedId>,
+    foreign: Vec<IdWithOwner>,
     writes_records: bool,
     /// Whether all other shards must be queried, because existing objects may have no records yet.
     queries_all_shards: bool,
@@ -56,13 +56,14 @@ struct IdClaimPlan {
 }
 
 impl IdClaimPlan {
-    fn new(books: &ShardLedger, directory: &Directory, mut unused: Vec<OwnedId>) -> Self {
+    fn new(books: &ShardLedger, directory: &Directory, mut unused: Vec<IdWithOwner>) -> Self {
         let book = books.shard().book();
         unused.retain(|object| !object.kind.is_known_to_book(book, object.id));
         let writes_records =
             directory.supports_forwarding_records() || book.behaviour().forwards_ids_from_home_slots();
-        let is_local = |object: &OwnedId| {
-            directory.home_shard_of(object.id).0 == books.number() && books.needs_no_claim(object)
+        let is_local = |object: &IdWithOwner| {
+            directory.home_shard_of(object.id).0 == books.number()
+                && books.can_create_without_id_claim(object)
         };
         let foreign = unused.iter().filter(|object| writes_records && !is_local(object)).copied().collect();
         let queries_all_shards = !unused.is_empty()
@@ -91,7 +92,7 @@ impl ShardRouter {
         &self,
         proposer: &Proposer,
         command: PackedCommand,
-        created: Vec<OwnedId>,
+        created: Vec<IdWithOwner>,
     ) -> Result<Bytes, ServeError> {
         proposer.check_disk_space()?;
         let (group, directory) = (proposer.group(), self.directory());
@@ -100,7 +101,7 @@ impl ShardRouter {
             return Err(ServeError::NotLeader(initial.leader));
         }
         let unrecorded = (!directory.supports_forwarding_records())
-            .then(|| proposer.announced_ids().track_unrecorded_command());
+            .then(|| proposer.announced_ids().track_pre_upgrade_command());
         // A new leader may not have applied an upgrade or a split yet.
         if initial.applied.is_none_or(|applied| applied.term < initial.term) {
             group.read_index().await?;
@@ -138,7 +139,7 @@ impl ShardRouter {
         plan: &IdClaimPlan,
     ) -> Result<Vec<IdEntry<IdPresence>>, ServeError> {
         if plan.queries_all_shards {
-            self.wait_until_free(local, &plan.unused).await?;
+            self.wait_until_ids_are_free(local, &plan.unused).await?;
         }
         let deadline = Instant::now() + ID_CLAIM_TIMEOUT;
         let wanted: BTreeMap<_, _> =
@@ -147,7 +148,7 @@ impl ShardRouter {
             |result: &IdEntry<IdPresence>| wanted.get(&(result.object.kind, result.object.id)).copied();
         // A record names one slot, so the gateway never sends one new id for two slots in the same command.
         let has_two_slots =
-            |object: &OwnedId| !wanted[&(object.kind, object.id)].owner.shares_slot(object.owner);
+            |object: &IdWithOwner| !wanted[&(object.kind, object.id)].owner.shares_slot(object.owner);
         if plan.foreign.iter().any(has_two_slots) {
             return Err(ServeError::Busy);
         }
@@ -165,7 +166,7 @@ impl ShardRouter {
         if contested.iter().any(|result| result.code != IdPresence::Forwarded) {
             return Err(ServeError::Busy);
         }
-        self.require_orphaned_id_records(&contested, deadline).await?;
+        self.confirm_id_records_are_orphaned(&contested, deadline).await?;
         let replace = |record: &IdEntry<IdPresence>| {
             Some(IdEntry {
                 object: wanted_for(record)?,
@@ -180,7 +181,7 @@ impl ShardRouter {
 
     /// Returns `Busy` unless the owners' leaders confirm that they have neither created nor announced the
     /// objects of these records.
-    async fn require_orphaned_id_records(
+    async fn confirm_id_records_are_orphaned(
         &self,
         records: &[IdEntry<IdPresence>],
         deadline: Instant,
@@ -199,7 +200,7 @@ impl ShardRouter {
         let is_unused =
             |entry: &IdEntry<IdPresence>| matches!(entry.code, IdPresence::Absent | IdPresence::Forwarded);
         let are_orphaned = by_shard.keys().zip(&listings).all(|(group, listing)| {
-            directory.matches_listing_slots(*group, listing) && listing.entries.iter().all(is_unused)
+            directory.response_matches_shard_slots(*group, listing) && listing.entries.iter().all(is_unused)
         });
         if are_orphaned { Ok(()) } else { Err(ServeError::Busy) }
     }
@@ -217,7 +218,7 @@ impl ShardRouter {
         });
         let unused = unused.await?;
         let deadline = Instant::now() + ID_RELEASE_TIMEOUT;
-        self.require_orphaned_id_records(&unused, deadline).await?;
+        self.confirm_id_records_are_orphaned(&unused, deadline).await?;
         let releases: Vec<_> =
             unused.iter().map(|claim| claim.with_code(ForwardingRecordChange::Release)).collect();
         self.change_forwarding_records(releases, deadline).await.map(drop)

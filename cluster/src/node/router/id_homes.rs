@@ -7,7 +7,7 @@ use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::id_entries::{
-    self, CHANGE_FORWARDING_RECORDS, ForwardingRecordChange, IdEntry, IdListing, IdPresence,
+    self, CHANGE_FORWARDING_RECORDS, ForwardingRecordChange, IdEntry, IdPresence, IdQueryResponse,
 };
 use crate::shard::new_ids::{OwningCustomer, home_slot_of_id};
 use bytes::Bytes;
@@ -36,7 +36,7 @@ impl Directory {
 
     /// Returns whether a shard served the slots that this directory assigns to it when it produced a listing.
     /// Otherwise a split is in progress, and an id that the listing lacks may be on the new shard.
-    pub(crate) fn matches_listing_slots(&self, group: GroupId, listing: &IdListing) -> bool {
+    pub(crate) fn response_matches_shard_slots(&self, group: GroupId, listing: &IdQueryResponse) -> bool {
         listing.slots == 0 || listing.slots == self.slot_count(group)
     }
 }
@@ -60,7 +60,7 @@ impl ShardRouter {
         }
         let mut commands = Vec::with_capacity(by_home.len());
         for (home, changes) in by_home {
-            commands.push(self.submit_as_cluster(
+            commands.push(self.submit_as_internal_caller(
                 home,
                 CHANGE_FORWARDING_RECORDS,
                 id_entries::encode(&changes),
@@ -75,7 +75,7 @@ impl ShardRouter {
     }
 
     /// Submits a command that is not recorded under the current caller's name.
-    pub(super) async fn submit_as_cluster(
+    pub(super) async fn submit_as_internal_caller(
         &self,
         group: GroupId,
         kind: u16,
@@ -95,8 +95,8 @@ impl ShardRouter {
         group: GroupId,
         query: ShardQuery,
         deadline: Instant,
-    ) -> Result<IdListing, ServeError> {
+    ) -> Result<IdQueryResponse, ServeError> {
         let response = self.request_from_leader(group, &PeerRequest::Read(query), deadline).await?;
-        IdListing::decode(&response.bytes).ok_or_else(malformed_response_error)
+        IdQueryResponse::decode(&response.bytes).ok_or_else(malformed_response_error)
     }
 }

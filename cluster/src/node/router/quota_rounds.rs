@@ -20,11 +20,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The timeout for one round.
-const QUOTA_ROUND_TIMEOUT: Duration = Duration::from_secs(3);
+const LENDING_QUOTA_ROUND_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of rounds after which the client is asked to retry.
-const QUOTA_ROUNDS_MAX: u32 = 6;
+const LENDING_QUOTA_ROUNDS_MAX: u32 = 6;
 /// The base delay before a retry, after another node's round has superseded this node's.
-const QUOTA_ROUND_BACKOFF: Duration = Duration::from_millis(3);
+const LENDING_QUOTA_ROUND_BACKOFF: Duration = Duration::from_millis(3);
 
 /// Returns the demands if a response asks for larger quotas.
 fn parse_unmet_quota_demands(response: &[u8]) -> Option<Vec<QuotaDemand>> {
@@ -62,24 +62,25 @@ impl ShardRouter {
             demands.clear();
             self.quota_rounds.lock().await
         };
-        for attempt in 0..QUOTA_ROUNDS_MAX {
+        for attempt in 0..LENDING_QUOTA_ROUNDS_MAX {
             for demand in &demands {
                 Arc::new(Caller::cluster_internal())
-                    .run_in_scope(self.run_quota_round(group, demand))
+                    .run_in_scope(self.run_lending_quota_round(group, demand))
                     .await?;
             }
             let response = self.submit_claiming_ids(proposer, command.clone()).await?;
             let Some(unmet) = parse_unmet_quota_demands(&response) else { return Ok(response) };
             demands = unmet;
             // Competing shards wait for different times.
-            tokio::time::sleep(QUOTA_ROUND_BACKOFF * ((1 + (group.0 + attempt) % 8) << attempt)).await;
+            tokio::time::sleep(LENDING_QUOTA_ROUND_BACKOFF * ((1 + (group.0 + attempt) % 8) << attempt))
+                .await;
         }
         Err(ServeError::Busy)
     }
 
     /// Runs one round. It has no effect on this shard's quota if another round supersedes it.
-    async fn run_quota_round(&self, local: GroupId, demand: &QuotaDemand) -> Result<(), ServeError> {
-        let (directory, deadline) = (self.directory(), Instant::now() + QUOTA_ROUND_TIMEOUT);
+    async fn run_lending_quota_round(&self, local: GroupId, demand: &QuotaDemand) -> Result<(), ServeError> {
+        let (directory, deadline) = (self.directory(), Instant::now() + LENDING_QUOTA_ROUND_TIMEOUT);
         // Reading first also keeps the quotas of healthy shards intact while another shard is down.
         let read = QuotaCommand { product: demand.product, ballot: 0, grant: None };
         let seen = self.send_quota_command_to_all(&directory, read, deadline).await?;

@@ -59,7 +59,10 @@ impl AuthorisedRead {
     }
 
     fn recheck_against_grants(&self, shard: u32, grants: &ShardGrants) -> Result<(), ServeError> {
-        if !grants.is_closed() || !grants.is_current_for(shard) || grants.version() <= self.grants_version {
+        if !grants.is_enforced()
+            || !grants.has_complete_grants_for_shard(shard)
+            || grants.version() <= self.grants_version
+        {
             return Ok(());
         }
         let permissions = grants
@@ -120,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn shard_with_newer_grants_decides() {
+    fn shard_with_newer_grants_reauthorises_the_read() {
         let update = r#"{"version":7,"is_last":true,"is_closed":true,"changed":[
             {"who":"person/full","roles":[{"role":"reader"}]},
             {"who":"person/scoped","roles":[{"role":"reader","scope":{"ledgers":[156]}}]}]}"#;
@@ -140,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn reader_survives_the_peer_encoding() {
+    fn authorised_read_round_trips_through_peer_encoding() {
         let (reader, request) = (read("service/reports", 3), PeerRequest::Read(ShardQuery::BusinessDate));
         let Ok(PeerRequest::OnBehalfOf(context, inner)) =
             PeerRequest::decode(reader.attach_to_request(&request).encode())

@@ -111,7 +111,7 @@ impl ShardRouter {
         if let Some(replica) = self.pick_follower(group) {
             let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
             let request = PeerRequest::FollowerRead(request.clone());
-            let pending = self.request_node_within(replica, group, &request, timeout);
+            let pending = self.request_node_with_timeout(replica, group, &request, timeout);
             if let Ok(Ok(response)) = tokio::time::timeout(timeout, pending).await {
                 return Ok(response);
             }
@@ -139,7 +139,7 @@ impl ShardRouter {
     ) -> Result<Bytes, ServeError> {
         let request = PeerRequest::StaleRead(request.clone());
         let timeout = deadline.saturating_duration_since(Instant::now());
-        let pending = self.request_node_within(replica, group, &request, timeout);
+        let pending = self.request_node_with_timeout(replica, group, &request, timeout);
         let timeout_error = |_elapsed| ServeError::Unavailable(format!("{replica}: the request timed out"));
         let mut response = tokio::time::timeout_at(deadline, pending).await.map_err(timeout_error)??;
         if response.len() < 8 {

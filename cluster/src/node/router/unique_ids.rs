@@ -16,7 +16,7 @@
 use super::ShardRouter;
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuery};
-use crate::shard::new_ids::{IdKind, IdState, OwnedId};
+use crate::shard::new_ids::{IdAvailability, IdKind, IdWithOwner};
 use fen_api::{records, wire};
 use fen_raft::GroupId;
 use futures_util::future::try_join_all;
@@ -31,10 +31,10 @@ const RETRY_DELAY: Duration = Duration::from_millis(2);
 
 impl ShardRouter {
     /// Succeeds once all other shards report that the ids are free.
-    pub(super) async fn wait_until_free(
+    pub(super) async fn wait_until_ids_are_free(
         &self,
         local_group: GroupId,
-        ids: &[OwnedId],
+        ids: &[IdWithOwner],
     ) -> Result<(), ServeError> {
         let (queries, deadline) = (build_id_queries(ids), Instant::now() + ID_UNIQUENESS_CHECK_TIMEOUT);
         loop {
@@ -65,17 +65,17 @@ impl ShardRouter {
         query: &PeerRequest,
         deadline: Instant,
     ) -> Result<bool, ServeError> {
-        match IdState::decode(&self.request_from_leader(other, query, deadline).await?.bytes) {
-            Some(IdState::Free) => Ok(true),
-            Some(IdState::Announced) if local_group.0 < other.0 => Ok(false),
-            Some(IdState::Announced | IdState::Taken) => Err(ServeError::Busy),
+        match IdAvailability::decode(&self.request_from_leader(other, query, deadline).await?.bytes) {
+            Some(IdAvailability::Free) => Ok(true),
+            Some(IdAvailability::Announced) if local_group.0 < other.0 => Ok(false),
+            Some(IdAvailability::Announced | IdAvailability::Taken) => Err(ServeError::Busy),
             None => Err(ServeError::Unavailable("malformed response from a shard".to_owned())),
         }
     }
 }
 
 /// Builds one query for each kind of id present.
-fn build_id_queries(ids: &[OwnedId]) -> Vec<PeerRequest> {
+fn build_id_queries(ids: &[IdWithOwner]) -> Vec<PeerRequest> {
     let mut by_kind: BTreeMap<IdKind, wire::Ids> = BTreeMap::new();
     for object in ids {
         by_kind.entry(object.kind).or_default().ids.push(records::halves(object.id).unwrap_or_default());

@@ -38,7 +38,7 @@ pub(super) enum StandbyError {
     )]
     MissingEntry { group: u32, entry: u64 },
     #[error(transparent)]
-    Split(SplitObstacle),
+    Split(SplitReplicationBlocker),
     #[error(
         "waiting for the other site to create shard {group}: complete its split, or run fen cluster \
          cancel-split there"
@@ -65,7 +65,7 @@ pub(super) enum StandbyError {
 
 /// A split of the primary that the standby cannot follow.
 #[derive(Clone, Copy, Debug, Error)]
-pub(super) enum SplitObstacle {
+pub(super) enum SplitReplicationBlocker {
     #[error("the other site has added a shard before `fen cluster upgrade`: {REINITIALISE_STANDBY_HINT}")]
     BeforeUpgrade,
     #[error("the other site has completed a split that this site had abandoned: {REINITIALISE_STANDBY_HINT}")]

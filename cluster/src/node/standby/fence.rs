@@ -33,7 +33,7 @@ const FENCE_RECORD_TIMEOUT: Duration = Duration::from_secs(3);
 const FENCE_SETTLE_DELAY: Duration = Duration::from_secs(2);
 
 const FENCE_FILE_NAME: &str = "fence";
-const STOPPED_FILE_NAME: &str = "stopped";
+const SITE_STOP_TIME_FILE_NAME: &str = "stopped";
 
 pub(super) fn read<T: DeserializeOwned>(disk: &dyn Disk, path: &Path) -> Result<Option<T>, ArchiveError> {
     let Some(bytes) = log_archive::read_file(disk, path)? else { return Ok(None) };
@@ -85,12 +85,12 @@ pub(super) fn write_site_fence(
 
 /// Returns the log time of a fenced cluster's last change, if it has recorded one.
 pub(super) fn read_stop_time(disk: &dyn Disk, cluster: u128) -> Result<Option<u64>, ArchiveError> {
-    read(disk, &cluster_dir(cluster).join(STOPPED_FILE_NAME))
+    read(disk, &cluster_dir(cluster).join(SITE_STOP_TIME_FILE_NAME))
 }
 
 /// Polls the archive for a fence; see the module documentation. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct FenceWatch {
+pub(crate) struct SiteFencePoller {
     router: ShardRouter,
     executor: Executor,
     /// This site's own archive, if it has one.
@@ -98,7 +98,7 @@ pub(crate) struct FenceWatch {
     cluster: u128,
 }
 
-impl FenceWatch {
+impl SiteFencePoller {
     pub(crate) fn new(
         router: ShardRouter,
         executor: Executor,
@@ -181,7 +181,7 @@ impl FenceWatch {
         let recorded = self.executor.run_blocking(move || {
             let existing = read_stop_time(&*disk, cluster)?;
             if existing.is_none() && leads {
-                write(&*disk, &cluster_dir(cluster).join(STOPPED_FILE_NAME), &now, writer)?;
+                write(&*disk, &cluster_dir(cluster).join(SITE_STOP_TIME_FILE_NAME), &now, writer)?;
                 return Ok::<_, ArchiveError>(Some(now));
             }
             Ok(existing)

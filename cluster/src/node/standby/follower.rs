@@ -11,7 +11,7 @@
 
 mod shard_copy;
 
-use super::error::{SplitObstacle, StandbyError};
+use super::error::{SplitReplicationBlocker, StandbyError};
 use super::fence;
 use super::position::StandbyProgressReport;
 use super::progress;
@@ -20,13 +20,14 @@ use super::source_log::ArchivedLogReader;
 use super::splits::SplitConstraints;
 use super::state::SiteState;
 use crate::directory::{
-    Directory, DirectoryChange, FollowedEntry, IDLE_ENTRY_TAG, SiteChange, SiteFence, SplitCopy, Standby,
+    Directory, DirectoryChange, IDLE_ENTRY_TAG, PrimarySiteEntry, SiteChange, SiteFence, SplitCopyOrigin,
+    Standby,
 };
 use crate::entry_batch::to_standby_entry;
 use crate::node::log_archive;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
-use crate::shard::machine::followed::propose::FollowedEntries;
+use crate::shard::machine::followed::propose::PrimarySiteEntries;
 use data_encoding::HEXLOWER;
 use fen_api::cluster_status::name;
 use fen_raft::{CommittedEntry, EntryBatch, Executor, GroupId};
@@ -45,7 +46,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Timeout for a shard to apply its part of a round.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum log time replicated per round, so that a standby that is far behind shows progress.
-const ROUND_SPAN_NS_MAX: u64 = 60_000_000_000;
+const LOG_TIME_PER_ROUND_NS_MAX: u64 = 60_000_000_000;
 /// The approximate size of the chunks in which entries are sent to a shard's leader.
 const CHUNK_BYTES: usize = 512 << 10;
 /// Maximum size of the directory changes in one entry of the directory's log.
@@ -56,7 +57,7 @@ const MISSING_ARCHIVE_FILE_TIMEOUT: Duration = Duration::from_secs(30);
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// All replicated logs, by group.
-type SourceLogs = BTreeMap<u32, ArchivedLogReader>;
+type PrimarySiteLogs = BTreeMap<u32, ArchivedLogReader>;
 
 /// The replication task of a standby site. See the module documentation.
 pub(crate) struct StandbyReplicator {
@@ -65,7 +66,7 @@ pub(crate) struct StandbyReplicator {
     /// See [`crate::NodeEnvironment::followed_archive`].
     archive: Option<Arc<dyn Disk>>,
     /// The readers of the primary's logs. If the map is empty, their positions are reloaded.
-    logs: SourceLogs,
+    logs: PrimarySiteLogs,
     /// The time at which new entries last arrived.
     advanced_at: Instant,
     /// When this node wrote the fence, or failed to.
@@ -81,7 +82,7 @@ pub(crate) struct StandbyReplicator {
     /// When progress was last reported to the primary.
     reported_at: Instant,
     /// The shard copy that the standby must make next to follow a split of the primary, according to the last read.
-    next_copy: Option<SplitCopy>,
+    next_copy: Option<SplitCopyOrigin>,
     /// The new shard of the split whose outcome the standby is waiting for, and the log time before which all logs are
     /// complete.
     awaited_split: Option<(u32, u64)>,
@@ -101,7 +102,7 @@ impl StandbyReplicator {
             router,
             executor,
             archive,
-            logs: SourceLogs::new(),
+            logs: PrimarySiteLogs::new(),
             advanced_at: Instant::now(),
             fenced_at: None,
             fence_error: String::new(),
@@ -198,7 +199,7 @@ impl StandbyReplicator {
         let read = self.read_round(&disk, standby, directory).await;
         if let Some(copy) = self.next_copy.take()
             && self.logs.get(&copy.parent).is_some_and(|parent| {
-                parent.last_released_index() > copy.at || standby.places.get(&copy.parent) == Some(&copy.at)
+                parent.last_consumed_index() > copy.at || standby.places.get(&copy.parent) == Some(&copy.at)
             })
         {
             self.logs.clear();
@@ -248,7 +249,7 @@ impl StandbyReplicator {
             since_progress: self.advanced_at.elapsed(),
         };
         let decision = evidence.decide_promotion(standby.accepts_data_loss);
-        let is_primary_gone = evidence.expects_nothing_more(standby.accepts_data_loss);
+        let is_primary_gone = evidence.should_stop_waiting_for_entries(standby.accepts_data_loss);
         self.promotion_blocked = None;
         if let Some((group, complete_until)) = self.awaited_split
             && (is_primary_gone || stopped_at.is_some_and(|stopped_at| stopped_at < complete_until))
@@ -340,14 +341,17 @@ impl StandbyReplicator {
         directory: &Directory,
     ) -> Result<BTreeMap<u32, (u64, String)>, StandbyError> {
         let requests = directory.all_shard_entries().map(async |shard| {
-            Ok::<_, StandbyError>((shard.group, self.append(shard.group, FollowedEntries::default()).await?))
+            Ok::<_, StandbyError>((
+                shard.group,
+                self.append(shard.group, PrimarySiteEntries::default()).await?,
+            ))
         });
         Ok(try_join_all(requests).await?.into_iter().collect())
     }
 
     /// Has a shard's leader append entries. Returns the shard's new position in the replicated log, and the end
     /// position of its change feed.
-    async fn append(&self, group: u32, entries: FollowedEntries) -> Result<(u64, String), StandbyError> {
+    async fn append(&self, group: u32, entries: PrimarySiteEntries) -> Result<(u64, String), StandbyError> {
         let request = PeerRequest::Follow(entries.encode());
         let response =
             self.router.request_from_leader(GroupId(group), &request, Instant::now() + ROUND_TIMEOUT).await;
@@ -376,7 +380,8 @@ impl StandbyReplicator {
                 log.complete_until().max(splits.idle_until.get(group).map_or(0, |time| time + 1))
             };
             let complete_until = logs.iter().map(complete).min().unwrap_or(0);
-            let until = complete_until.saturating_sub(1).min(reached.saturating_add(ROUND_SPAN_NS_MAX));
+            let until =
+                complete_until.saturating_sub(1).min(reached.saturating_add(LOG_TIME_PER_ROUND_NS_MAX));
             let until = until.min(splits.limit.unwrap_or(u64::MAX));
             let parts = if until > reached {
                 logs.iter_mut().map(|(group, log)| (*group, log.take_entries_until(until))).collect()
@@ -403,15 +408,15 @@ impl StandbyReplicator {
             return Err(error);
         }
         let split = splits.obstacle.map(|reason| (reason, splits.limit.is_some_and(|limit| until >= limit)));
-        self.check_obstacles(split, parts.is_empty())?;
+        self.check_replication_blockers(split, parts.is_empty())?;
         Ok((!parts.is_empty()).then_some(ReplicationRound { until, parts }))
     }
 
     /// Records why the archive cannot be applied to its end, and returns an error if that has stopped the standby.
     /// `split` describes a split that cannot be followed, and whether the standby has reached it.
-    fn check_obstacles(
+    fn check_replication_blockers(
         &mut self,
-        split: Option<(SplitObstacle, bool)>,
+        split: Option<(SplitReplicationBlocker, bool)>,
         is_stopped: bool,
     ) -> Result<(), StandbyError> {
         let blocked = self.logs.iter().find_map(|(group, log)| {
@@ -447,7 +452,7 @@ impl StandbyReplicator {
         let shards = standby.places.keys().copied().filter(|group| *group != 0);
         let appends = shards.map(async |group| {
             let part = round.parts.get(&group).map_or(&[][..], Vec::as_slice);
-            let expected = self.logs.get(&group).map_or(0, ArchivedLogReader::last_released_index);
+            let expected = self.logs.get(&group).map_or(0, ArchivedLogReader::last_consumed_index);
             let mut position = 0;
             for chunk in split_into_chunks(part) {
                 (position, _) = self.append(group, chunk).await?;
@@ -481,7 +486,7 @@ impl StandbyReplicator {
             let (batch, remaining) = rest.split_at(count);
             let changes = batch.iter().filter_map(CommittedEntry::entry_batch);
             let changes = changes.filter(|entry_batch| entry_batch.body.first() != Some(&IDLE_ENTRY_TAG));
-            let entry = |entry_batch: EntryBatch| FollowedEntry {
+            let entry = |entry_batch: EntryBatch| PrimarySiteEntry {
                 stamp: entry_batch.timestamp,
                 body: HEXLOWER.encode(&entry_batch.body),
             };
@@ -524,7 +529,7 @@ impl StandbyReplicator {
                 return Err(StandbyError::ShardAhead { group: *group });
             }
         }
-        let end = || FollowedEntries { entries: Vec::new(), is_end: true };
+        let end = || PrimarySiteEntries { entries: Vec::new(), is_end: true };
         try_join_all(directory.all_shard_entries().map(|shard| self.append(shard.group, end()))).await?;
         // Omit a shard that a split is still creating, because the primary's change feed may not include it.
         let open = shard_positions.iter().filter(|(group, _)| directory.slot_count(GroupId(**group)) > 0);
@@ -543,8 +548,8 @@ impl StandbyReplicator {
 
 /// Splits a shard's part into chunks for its leader. There is always at least one, which also fetches the
 /// shard's position.
-fn split_into_chunks(part: &[CommittedEntry]) -> Vec<FollowedEntries> {
-    let (mut chunks, mut bytes) = (vec![FollowedEntries::default()], 0);
+fn split_into_chunks(part: &[CommittedEntry]) -> Vec<PrimarySiteEntries> {
+    let (mut chunks, mut bytes) = (vec![PrimarySiteEntries::default()], 0);
     for entry in part {
         let entry_batch = entry.entry_batch();
         let body = to_standby_entry(
@@ -552,7 +557,7 @@ fn split_into_chunks(part: &[CommittedEntry]) -> Vec<FollowedEntries> {
             entry.position.index,
         );
         if bytes + body.len() > CHUNK_BYTES && bytes > 0 {
-            chunks.push(FollowedEntries::default());
+            chunks.push(PrimarySiteEntries::default());
             bytes = 0;
         }
         bytes += body.len();

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 /// The age at which a progress report expires. An older report is from a standby that is down or was decommissioned.
-const AGE_NS_MAX: u64 = 60_000_000_000;
+const PROGRESS_REPORT_TTL_NS: u64 = 60_000_000_000;
 
 /// One standby's report. Times are in nanoseconds since 1970.
 #[derive(Clone, Serialize, Deserialize, Debug)]
@@ -20,6 +20,6 @@ pub(super) struct StandbyProgressReport {
 
 impl StandbyProgressReport {
     pub(super) fn is_recent(&self, now: u64) -> bool {
-        now.saturating_sub(self.written_at) < AGE_NS_MAX
+        now.saturating_sub(self.written_at) < PROGRESS_REPORT_TTL_NS
     }
 }

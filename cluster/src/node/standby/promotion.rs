@@ -14,7 +14,7 @@ use std::time::Duration;
 /// The default of `every_seconds`, assumed for an archive that does not publish it.
 const ARCHIVE_INTERVAL_DEFAULT: Duration = Duration::from_secs(10);
 /// A running primary writes to its archive, and confirms a fence, within its archive interval plus this.
-const PRIMARY_SILENCE_MARGIN: Duration = Duration::from_secs(5);
+const PRIMARY_DOWN_TIMEOUT_MARGIN: Duration = Duration::from_secs(5);
 /// How much longer the standby waits for a confirmation, or for the entries before it.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -50,10 +50,10 @@ pub(super) enum PromotionDecision {
 
 impl PrimaryStateEvidence<'_> {
     pub(super) fn decide_promotion(&self, accepts_data_loss: bool) -> PromotionDecision {
-        match self.decide_without_loss() {
+        match self.decide_lossless_promotion() {
             // Files that are in transit get time to arrive, and the primary gets time to confirm.
             PromotionDecision::Blocked(_)
-                if accepts_data_loss && self.since_fence > self.presumed_down_after() =>
+                if accepts_data_loss && self.since_fence > self.primary_down_timeout() =>
             {
                 PromotionDecision::TakeOver
             }
@@ -65,17 +65,17 @@ impl PrimaryStateEvidence<'_> {
     }
 
     /// Returns whether the standby should stop waiting for more entries to arrive in the archive.
-    pub(super) fn expects_nothing_more(&self, accepts_data_loss: bool) -> bool {
-        self.since_fence > self.presumed_down_after()
-            && (accepts_data_loss || self.since_activity > self.presumed_down_after())
+    pub(super) fn should_stop_waiting_for_entries(&self, accepts_data_loss: bool) -> bool {
+        self.since_fence > self.primary_down_timeout()
+            && (accepts_data_loss || self.since_activity > self.primary_down_timeout())
     }
 
     /// After this long without a write to its archive, the primary is presumed down.
-    fn presumed_down_after(&self) -> Duration {
-        self.archive_interval.unwrap_or(ARCHIVE_INTERVAL_DEFAULT).saturating_add(PRIMARY_SILENCE_MARGIN)
+    fn primary_down_timeout(&self) -> Duration {
+        self.archive_interval.unwrap_or(ARCHIVE_INTERVAL_DEFAULT).saturating_add(PRIMARY_DOWN_TIMEOUT_MARGIN)
     }
 
-    fn decide_without_loss(&self) -> PromotionDecision {
+    fn decide_lossless_promotion(&self) -> PromotionDecision {
         if self.stopped_at.is_some_and(|stopped_at| self.reached >= stopped_at) {
             return PromotionDecision::TakeOver;
         }
@@ -83,7 +83,7 @@ impl PrimaryStateEvidence<'_> {
             return PromotionDecision::Blocked(obstacle.to_owned());
         }
         let (silence, timeout) =
-            (self.presumed_down_after(), self.presumed_down_after().saturating_add(CONFIRMATION_TIMEOUT));
+            (self.primary_down_timeout(), self.primary_down_timeout().saturating_add(CONFIRMATION_TIMEOUT));
         let lag_behind = |time: u64| Duration::from_nanos(time.saturating_sub(self.reached));
         if let Some(stopped_at) = self.stopped_at {
             if self.since_fence.min(self.since_progress) <= timeout {
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_confirmed_and_applied_stop_needs_no_wait() {
+    fn promotion_is_immediate_once_the_primary_stop_is_applied() {
         assert_eq!(
             PrimaryStateEvidence { stopped_at: Some(100 * SECOND_NS), ..silent_primary_evidence(0) }
                 .decide_promotion(false),
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_is_measured_in_the_primarys_archive_interval() {
+    fn primary_down_timeout_depends_on_its_archive_interval() {
         assert_eq!(silent_primary_evidence(5).decide_promotion(false), PromotionDecision::Wait);
         assert_eq!(silent_primary_evidence(7).decide_promotion(false), PromotionDecision::TakeOver);
         assert_eq!(
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn known_loss_never_times_out_and_needs_acceptance() {
+    fn promotion_with_known_data_loss_needs_explicit_acceptance() {
         let long = silent_primary_evidence(3_600);
         for evidence in [
             PrimaryStateEvidence { obstacle: Some("a gap"), ..long },

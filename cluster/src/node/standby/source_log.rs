@@ -62,7 +62,7 @@ impl ArchivedLogReader {
     }
 
     /// Returns the index of the last released entry.
-    pub(super) fn last_released_index(&self) -> u64 {
+    pub(super) fn last_consumed_index(&self) -> u64 {
         self.next - 1 - self.buffered.len() as u64
     }
 
@@ -195,7 +195,7 @@ impl ArchivedLogReader {
         let mut latest = self.latest;
         let taken = self.buffered.iter().take_while(|entry| {
             let time = self.entry_log_time(entry);
-            let is_taken = cut.admit_next_entry(time);
+            let is_taken = cut.next_entry_is_within_cut(time);
             if is_taken {
                 latest = latest.max(time);
             }
@@ -246,19 +246,19 @@ mod tests {
     }
 
     #[test]
-    fn entries_are_released_by_time_and_late_files_are_awaited() {
+    fn entries_are_returned_by_log_time_and_late_files_are_awaited() {
         let disk = MemoryDisk::new();
         let mut log = ArchivedLogReader::starting_after(SAMPLE_LOG_OWNER, 4, 20);
         log.read_new_entries(&disk).unwrap();
         assert_eq!(
-            (log.complete_until(), log.last_released_index(), log.has_archived_files(&disk)),
+            (log.complete_until(), log.last_consumed_index(), log.has_archived_files(&disk)),
             (0, 4, false)
         );
         write_file(&disk, 3, &[10, 20, 30, 45, 40, 50]);
         write_file(&disk, 12, &[90]);
         log.read_new_entries(&disk).unwrap();
         assert_eq!(
-            (log.complete_until(), entry_indexes(&log.take_entries_until(40)), log.last_released_index()),
+            (log.complete_until(), entry_indexes(&log.take_entries_until(40)), log.last_consumed_index()),
             (50, vec![5], 5)
         );
         assert!(log.has_archived_files(&disk));
@@ -277,7 +277,7 @@ mod tests {
         write_file(&disk, 9, &[60, 70, 75]);
         log.read_new_entries(&disk).unwrap();
         assert_eq!(
-            (log.complete_until(), entry_indexes(&log.take_entries_until(89)), log.last_released_index()),
+            (log.complete_until(), entry_indexes(&log.take_entries_until(89)), log.last_consumed_index()),
             (90, vec![8, 9, 10, 11], 11)
         );
         assert_eq!(log.missing_entry_index(), None);

@@ -5,9 +5,9 @@
 //! directory's log shows the copy or the end of the split. If the primary stops in between, the standby abandons
 //! the split.
 
-use super::error::SplitObstacle;
+use super::error::SplitReplicationBlocker;
 use super::source_log::ArchivedLogReader;
-use crate::directory::{Directory, DirectoryChange, SplitCopy, SplitEvent};
+use crate::directory::{Directory, DirectoryChange, SplitCopyOrigin, SplitEvent};
 use fen_book::Behaviour;
 use std::collections::BTreeMap;
 
@@ -17,11 +17,11 @@ pub(super) struct SplitConstraints {
     /// The latest log time that the round may include.
     pub(super) limit: Option<u64>,
     /// The copy of a parent shard that the standby has yet to make.
-    pub(super) copy: Option<SplitCopy>,
+    pub(super) copy: Option<SplitCopyOrigin>,
     /// The new shard of the split whose outcome the standby is waiting for.
     pub(super) awaited: Option<u32>,
     /// Why the standby cannot get past `limit`.
-    pub(super) obstacle: Option<SplitObstacle>,
+    pub(super) obstacle: Option<SplitReplicationBlocker>,
     /// For each new shard, the log time before which its own log changes nothing.
     pub(super) idle_until: BTreeMap<u32, u64>,
 }
@@ -36,7 +36,7 @@ impl SplitConstraints {
     ) -> Self {
         let mut outlook = Self::default();
         let (Some(standby), Some(log)) = (&directory.standby, logs.get(&0)) else { return outlook };
-        let (undecided, mut behaviour) = (directory.undecided_split_shard(), directory.behaviour);
+        let (undecided, mut behaviour) = (directory.shard_of_pending_split(), directory.behaviour);
         outlook.awaited = undecided.filter(|_| undecided != abandoned);
         for (time, entry) in log.buffered_entries() {
             let Some(Ok(change)) = entry.entry_batch().map(|batch| DirectoryChange::decode(&batch.body))
@@ -46,10 +46,13 @@ impl SplitConstraints {
             behaviour = behaviour.max(activated_behaviour(&change));
             match SplitEvent::from_change(&change) {
                 Some(SplitEvent::Requested) if !Behaviour::new(behaviour).balances_replicas() => {
-                    outlook.block_at_time(time.saturating_sub(1), SplitObstacle::BeforeUpgrade);
+                    outlook.block_replication_at_time(
+                        time.saturating_sub(1),
+                        SplitReplicationBlocker::BeforeUpgrade,
+                    );
                 }
                 Some(SplitEvent::Release { group, .. }) if group >= directory.next_shard_number() => {
-                    outlook.limit_to_time(time.max(standby.reached + 1));
+                    outlook.limit_replication_to_time(time.max(standby.reached + 1));
                 }
                 Some(SplitEvent::Copied(copy)) => {
                     outlook.idle_until.entry(copy.group).or_insert(time);
@@ -62,28 +65,28 @@ impl SplitConstraints {
             }
         }
         if outlook.awaited.is_some() {
-            outlook.limit_to_time(standby.reached);
+            outlook.limit_replication_to_time(standby.reached);
         }
         if let Some(copy) = outlook.copy {
             let mut parent = logs.get(&copy.parent).into_iter().flat_map(ArchivedLogReader::buffered_entries);
             if standby.places.get(&copy.parent).is_none_or(|position| *position > copy.at) {
                 outlook.copy = None;
-                outlook.block_at_time(standby.reached, SplitObstacle::Abandoned);
+                outlook.block_replication_at_time(standby.reached, SplitReplicationBlocker::Abandoned);
             } else if let Some((time, _)) = parent.find(|(_, entry)| entry.position.index == copy.at) {
                 // Stop all logs at the time of the parent's entry, so that the site is at a consistent cut for as
                 // long as the copy takes.
-                outlook.limit_to_time(time.max(standby.reached + 1));
+                outlook.limit_replication_to_time(time.max(standby.reached + 1));
             }
         }
         outlook
     }
 
-    fn limit_to_time(&mut self, time: u64) {
+    fn limit_replication_to_time(&mut self, time: u64) {
         self.limit = Some(self.limit.map_or(time, |limit| limit.min(time)));
     }
 
-    fn block_at_time(&mut self, time: u64, obstacle: SplitObstacle) {
-        self.limit_to_time(time);
+    fn block_replication_at_time(&mut self, time: u64, obstacle: SplitReplicationBlocker) {
+        self.limit_replication_to_time(time);
         self.obstacle.get_or_insert(obstacle);
     }
 }

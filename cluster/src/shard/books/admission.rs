@@ -19,7 +19,7 @@ use std::io;
 pub const WRONG_SHARD_RESPONSE: &[u8] = &[0xff];
 
 /// Admission checks for a shard that may hold another shard's customers.
-struct SlotGuard<'a> {
+struct SlotAdmissionCheck<'a> {
     ledger: &'a ShardLedger,
     slot_ownership: &'a SlotOwnership,
 }
@@ -31,7 +31,7 @@ impl ShardLedger {
         if slot_ownership.shard != self.number {
             return Ok(false);
         }
-        let guard = SlotGuard { ledger: self, slot_ownership };
+        let guard = SlotAdmissionCheck { ledger: self, slot_ownership };
         guard.serves_all_customers(number, body).map_err(invalid_entry_error)
     }
 }
@@ -42,7 +42,7 @@ fn is_paid_from_suspense(event: &Transfer) -> bool {
     home(event.debit_account_id) == Home::Everywhere && steps::unmark_cross_shard(event).is_some()
 }
 
-impl SlotGuard<'_> {
+impl SlotAdmissionCheck<'_> {
     fn serves_all_customers(&self, number: u16, body: &[u8]) -> Result<bool, CommandRecordsError> {
         Ok(match number {
             book::CREATE_ACCOUNTS => steps::borrow_aligned_records::<Account>(body)?
@@ -67,7 +67,7 @@ impl SlotGuard<'_> {
                 .all(|event| self.admits_transfer(event) || is_paid_from_suspense(event)),
             book::END_CHAINS => steps::borrow_aligned_records::<ChainEnd>(body)?
                 .iter()
-                .all(|end| self.owns_chain(end.pending_id)),
+                .all(|end| self.owns_reservation_chain(end.pending_id)),
             book::LOANS => match LoanCommand::decode(body) {
                 Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) => {
                     self.slot_ownership.leaving.is_none()
@@ -92,7 +92,7 @@ impl SlotGuard<'_> {
             }
             kind::END_LEG_ON_TARGET => {
                 let (_, ends) = steps::decode_step::<LegEnd>(body)?;
-                ends.iter().all(|end| self.owns_pending(step_id(end.id, Step::Leg)))
+                ends.iter().all(|end| self.owns_pending_transfer(step_id(end.id, Step::Leg)))
             }
             // Time advances for all customers, and the other cross-shard steps check the state that they
             // find.
@@ -132,13 +132,13 @@ impl SlotGuard<'_> {
                     && (steps::unmark_cross_shard(event).is_some()
                         || self.slot_ownership.accepts_writes_in_slot(payee))
             }
-            Path::WithPending => self.owns_pending(event.pending_id),
+            Path::WithPending => self.owns_pending_transfer(event.pending_id),
         }
     }
 
     /// Returns whether this shard is responsible for posting or voiding a pending transfer, or `true` if none is
     /// open under this id. A reservation that a split has replaced is found under its derived id.
-    fn owns_pending(&self, id: TransferId) -> bool {
+    fn owns_pending_transfer(&self, id: TransferId) -> bool {
         let pendings = self.ledger.shard.book().pendings();
         let open = pendings.get(id).or_else(|| pendings.get(step_id(id, Step::Hold)));
         // No slot owns a cross-shard reservation on one of the bank's accounts, which only a shard recovery creates.
@@ -149,7 +149,7 @@ impl SlotGuard<'_> {
         open.is_none_or(|pending| pendings.owns(pending)) || is_on_bank_account()
     }
 
-    fn owns_chain(&self, id: TransferId) -> bool {
+    fn owns_reservation_chain(&self, id: TransferId) -> bool {
         let pendings = self.ledger.shard.book().pendings();
         let Some(pending) = pendings.get(id) else { return true };
         pendings.of_chain(pending.chain).all(|linked| pendings.owns(linked))

@@ -22,8 +22,9 @@ impl ShardLedger {
     }
 
     /// Returns whether a transfer is too large and new. For an id in use, the book compares the two transfers.
-    pub(super) fn is_too_large(&self, requested: &Transfer) -> io::Result<bool> {
-        Ok(self.exceeds_clearing_limit(requested.amount) && self.existing_amount(requested)?.is_none())
+    pub(super) fn is_new_transfer_over_limit(&self, requested: &Transfer) -> io::Result<bool> {
+        Ok(self.exceeds_clearing_limit(requested.amount)
+            && self.amount_of_existing_transfer(requested)?.is_none())
     }
 
     /// Lowers the amounts of balancing transfers to the limit. Their amount is only an upper bound, and
@@ -39,7 +40,7 @@ impl ShardLedger {
                 && event.flags.contains(steps::CROSS_SHARD_FLAG)
                 && self.exceeds_clearing_limit(event.amount)
                 // The retry of a transfer that predates the limit must still match it.
-                && self.existing_amount(event)?.is_none_or(|amount| amount <= CROSS_SHARD_AMOUNT_MAX)
+                && self.amount_of_existing_transfer(event)?.is_none_or(|amount| amount <= CROSS_SHARD_AMOUNT_MAX)
             {
                 limited.to_mut()[index].amount = CROSS_SHARD_AMOUNT_MAX;
             }
@@ -48,7 +49,7 @@ impl ShardLedger {
     }
 
     /// Returns the amount of the transfer that already has this one's id.
-    fn existing_amount(&self, requested: &Transfer) -> io::Result<Option<Amount>> {
+    fn amount_of_existing_transfer(&self, requested: &Transfer) -> io::Result<Option<Amount>> {
         if let Some(open) = self.cross_shard_transfers.get(requested.id) {
             return Ok(Some(open.transfer.amount));
         }

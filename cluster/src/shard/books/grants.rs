@@ -14,8 +14,8 @@ mod rule_changes;
 
 use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
 use crate::command_subjects::{
-    CommandAuthoriser, CommandFacts, LedgerAndProduct, MovedAmount, OrderDetails, ReservationDetails,
-    amount_of_loan_event, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
+    AuthorisationFacts, CommandAuthoriser, LedgerAndProduct, LoanEventDetails, MovedAmount,
+    ReservationDetails, amount_of_loan_event, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
     amounts_moved_by_loan_events, amounts_moved_by_records, classify_loan_event, owning_customer_id,
 };
 use crate::shard::cross_shard_transfer::steps::{self, LEDGER_INITIATED_FLAG, kind};
@@ -46,7 +46,7 @@ use std::io;
 use thiserror::Error;
 
 /// First behaviour version in which shards authorise commands.
-pub(crate) const AUTHORIZATION_SINCE: u16 = 3;
+pub(crate) const AUTHORIZATION_BEHAVIOUR_MIN: u16 = 3;
 
 pub(crate) const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
@@ -125,7 +125,7 @@ impl ShardLedger {
     }
 
     /// Sets the caller of the subsequent commands.
-    pub(super) fn apply_caller(&mut self, body: &[u8]) -> io::Result<()> {
+    pub(super) fn apply_set_caller_command(&mut self, body: &[u8]) -> io::Result<()> {
         self.caller = CallerEntry::decode(body).map_err(invalid_entry_error)?;
         let name = &self.caller.name;
         self.shard.set_caller(name);
@@ -152,25 +152,25 @@ impl ShardLedger {
     pub(super) fn apply_daily_total(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
         let order: DailyLimitCommand = serde_json::from_slice(body).map_err(invalid_entry_error)?;
         let day = self.day_for_daily_totals(proposed_time);
-        let reply = self.grants.apply_sum_command(day, order);
+        let reply = self.grants.apply_daily_limit_command(day, order);
         // Counts this as a command, so that ledgers at the same command count are identical.
         self.timestamp_and_apply(proposed_time, &Command::Pulse)?;
         Ok(Bytes::from(serde_json::to_vec(&reply).map_err(invalid_entry_error)?))
     }
 
     /// Returns the details that a gateway needs to authorise loan events, as far as this shard knows them.
-    pub(crate) fn loan_order_details(&self, orders: &[LoanOrder]) -> Vec<OrderDetails> {
+    pub(crate) fn loan_event_details(&self, orders: &[LoanOrder]) -> Vec<LoanEventDetails> {
         let details = |order: &LoanOrder| {
             let (ledger, product) = self.loan_ledger_and_product(order, classify_loan_event(&order.act).1);
             let amount = amount_of_loan_event(order, self).get();
-            OrderDetails { ledger, product: product.to_string(), amount: amount.to_string() }
+            LoanEventDetails { ledger, product: product.to_string(), amount: amount.to_string() }
         };
         orders.iter().map(details).collect()
     }
 
     /// Returns the details of the given pending transfers that are open on this shard.
     pub(crate) fn reservation_details(&self, pendings: &[TransferId]) -> Vec<Option<ReservationDetails>> {
-        pendings.iter().map(|pending| ReservationDetails::look_up_open(*pending, self)).collect()
+        pendings.iter().map(|pending| ReservationDetails::look_up_open_reservation(*pending, self)).collect()
     }
 
     /// Returns the response to a command that its callers are not authorised for, or `None` if they are.
@@ -187,7 +187,7 @@ impl ShardLedger {
         number: u16,
         body: &[u8],
     ) -> io::Result<Option<Bytes>> {
-        if !self.grants.is_closed() || self.behaviour() < AUTHORIZATION_SINCE {
+        if !self.grants.is_enforced() || self.behaviour() < AUTHORIZATION_BEHAVIOUR_MIN {
             return Ok(None);
         }
         #[cfg(feature = "mutations")]
@@ -196,7 +196,7 @@ impl ShardLedger {
         }
         let retry = || Some(Bytes::from_static(WRONG_SHARD_RESPONSE));
         Ok(match self.authorize_command(callers, number, body)? {
-            Some(_) if !self.grants.is_current_for(self.number) => retry(),
+            Some(_) if !self.grants.has_complete_grants_for_shard(self.number) => retry(),
             None | Some(Ok(())) => None,
             Some(Err(_)) if grants_version > self.grants.version() => retry(),
             Some(Err(AccessDenial::NeedsApproval { .. })) if self.is_duplicate(number, body)? => None,
@@ -289,10 +289,10 @@ impl ShardLedger {
 
     /// Returns the per-event amounts that a command would add to a user's daily total, and the customer
     /// limits that it would set.
-    pub(super) fn command_usage(&self, number: u16, body: &[u8]) -> CommandUsage {
-        let mut usage_of = CommandUsage::default();
+    pub(super) fn command_limit_usage(&self, number: u16, body: &[u8]) -> CommandLimitUsage {
+        let mut usage_of = CommandLimitUsage::default();
         if self.caller.name.is_empty()
-            || !self.grants.is_closed()
+            || !self.grants.is_enforced()
             || !self.shard.book().behaviour().authorises_all_money_movements()
         {
             return usage_of;
@@ -347,14 +347,14 @@ impl ShardLedger {
             .get(principal)
             .is_some_and(|permissions| permissions.has_permission(Permission::Lend));
         let had_none = self.customer_record_of_account(order.account_id).is_none();
-        Some((customer, !can_lend && (had_none || self.grants.is_limited_by_teller(customer))))
+        Some((customer, !can_lend && (had_none || self.grants.has_teller_set_limits(customer))))
     }
 
     /// Records the events that took effect. Duplicates were already counted the first time.
-    pub(super) fn record_usage(&mut self, usage_of: CommandUsage, number: u16, response: &[u8]) {
+    pub(super) fn record_usage(&mut self, usage_of: CommandLimitUsage, number: u16, response: &[u8]) {
         for (customer, by_teller) in usage_of.limits {
-            if self.grants.is_limited_by_teller(customer) != by_teller {
-                self.grants.record_limits(customer, by_teller);
+            if self.grants.has_teller_set_limits(customer) != by_teller {
+                self.grants.record_limit_setter(customer, by_teller);
             }
         }
         if usage_of.moved.is_empty() {
@@ -362,10 +362,10 @@ impl ShardLedger {
         }
         let Some(person) = self.grants.accountable_person(&self.parsed_caller.1).cloned() else { return };
         let (day, done) =
-            (self.day_for_daily_totals(self.proposed_time), newly_applied_flags(number, response));
+            (self.day_for_daily_totals(self.proposed_time), which_events_were_applied(number, response));
         for (index, (ledger, kind, amount)) in usage_of.moved {
             if done.get(index) == Some(&true) {
-                self.grants.moved_mut().add(&person, day, (ledger, kind), amount);
+                self.grants.unapproved_daily_totals_mut().add(&person, day, (ledger, kind), amount);
             }
         }
     }
@@ -404,7 +404,7 @@ impl ShardLedger {
 }
 
 /// Returns, for each event of a command, whether the response shows it as newly applied.
-fn newly_applied_flags(number: u16, response: &[u8]) -> Vec<bool> {
+fn which_events_were_applied(number: u16, response: &[u8]) -> Vec<bool> {
     let is_created = |name: &str| name == "created";
     match number {
         kind::RESERVE_ON_SOURCE => {
@@ -439,7 +439,7 @@ fn newly_applied_flags(number: u16, response: &[u8]) -> Vec<bool> {
 
 /// A command's prospective changes to the per-user state stored alongside the ledger.
 #[derive(Default)]
-pub(super) struct CommandUsage {
+pub(super) struct CommandLimitUsage {
     /// Each amount with the index of its event.
     moved: Vec<(usize, MovedAmount)>,
     /// The customers whose limits the command sets, and whether those limits then count as teller-set.
@@ -456,7 +456,7 @@ fn reserved_amount(open: &Pending) -> (LedgerCode, Amount) {
     (open.transfer.ledger, open.transfer.amount)
 }
 
-impl CommandFacts for ShardLedger {
+impl AuthorisationFacts for ShardLedger {
     fn loan_ledger_and_product(&self, order: &LoanOrder, specified_product: ProductId) -> LedgerAndProduct {
         if specified_product != 0 {
             return (self.ledger_of_product(specified_product), specified_product);
@@ -519,7 +519,7 @@ impl CommandFacts for ShardLedger {
         open.map_or_else(Default::default, reserved_amount)
     }
 
-    fn reserved_with(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
+    fn linked_reservation_totals(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
         let pendings = self.shard.book().pendings();
         let Some(open) = pendings.get(pending) else { return vec![self.reservation(pending)] };
         let mut sums: BTreeMap<LedgerCode, Amount> = BTreeMap::new();
@@ -530,7 +530,7 @@ impl CommandFacts for ShardLedger {
         sums.into_iter().collect()
     }
 
-    fn limits_changed(&self, account: AccountId, record: &CustomerRecord) -> Vec<LedgerCode> {
+    fn currencies_of_changed_limits(&self, account: AccountId, record: &CustomerRecord) -> Vec<LedgerCode> {
         let existing = self.customer_record_of_account(account);
         let limits = |record: &CustomerRecord| (record.ledger, customer_limit_amounts(record));
         let is_limited =
@@ -544,7 +544,7 @@ impl CommandFacts for ShardLedger {
     fn relaxes_restrictions(&self, account: AccountId, record: &CustomerRecord) -> bool {
         self.customer_record_of_account(account)
             .is_some_and(|existing| relaxes_customer_restrictions(&existing, record))
-            && !self.grants.is_limited_by_teller(owning_customer_id(account))
+            && !self.grants.has_teller_set_limits(owning_customer_id(account))
     }
 
     fn relaxes_rule(&self, account: AccountId, rule: &SpendingRule) -> bool {
@@ -553,7 +553,7 @@ impl CommandFacts for ShardLedger {
         current.is_some_and(|(current, _)| rule_changes::relaxes_spending_rule(&current, rule, today))
     }
 
-    fn unheld_funds(&self, account: AccountId) -> Option<u128> {
+    fn funds_free_of_holds(&self, account: AccountId) -> Option<u128> {
         let book = self.shard.book();
         let (restrictions, _) = book.agreed_on(account).filter(|(agreed, _)| !agreed.holds.is_empty())?;
         let held = restrictions.holds.values().map(|hold| hold.amount.get()).fold(0, u128::saturating_add);
@@ -562,7 +562,7 @@ impl CommandFacts for ShardLedger {
         Some(account.credits_posted.get().saturating_sub(debits).saturating_sub(held))
     }
 
-    fn reversed_payout(&self, order: &LoanOrder) -> Option<(AccountId, Amount)> {
+    fn debit_of_payout_reversal(&self, order: &LoanOrder) -> Option<(AccountId, Amount)> {
         let LoanAction::Reverse { event_id } = order.act else { return None };
         let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
         let (event, _) = loans.order(event_id, accounts)?;
@@ -577,10 +577,10 @@ impl CommandFacts for ShardLedger {
         Some((account, event.act.amount()?))
     }
 
-    fn moved_today(&self, principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
+    fn daily_limit_usage(&self, principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
         let day = self.day_for_daily_totals(self.proposed_time);
         self.grants.unapproved_daily_totals().total_for(
-            self.grants.person_behind(principal),
+            self.grants.resolve_person_alias(principal),
             day,
             ledger,
             kind,

@@ -7,11 +7,11 @@
 
 use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error, split_command};
 use crate::shard::id_entries::{
-    self, ADVANCE_BACKFILL_STAGE, BackfillStage, ForwardingRecordChange, IdEntry, IdListing, IdPresence,
-    SingleByteEncoding,
+    self, ADVANCE_BACKFILL_STAGE, BackfillStage, ForwardingRecordChange, IdEntry, IdPresence,
+    IdQueryResponse, SingleByteEncoding,
 };
 use crate::shard::id_records::ForwardingRecords;
-use crate::shard::new_ids::{self, IdKind, OwnedId, OwningCustomer, home_slot_of_id};
+use crate::shard::new_ids::{self, IdKind, IdWithOwner, OwningCustomer, home_slot_of_id};
 use bytes::Bytes;
 use std::io;
 use zerocopy::IntoBytes;
@@ -35,13 +35,13 @@ impl ShardLedger {
 
     /// Returns whether this shard may change the record of an id, given that the cluster directory names it as
     /// the id's home.
-    fn accepts_home_writes(&self, id: u128) -> bool {
+    fn may_write_forwarding_record(&self, id: u128) -> bool {
         self.slot_ownership().is_none_or(|ownership| ownership.accepts_writes_in_slot(home_slot_of_id(id)))
     }
 
     /// Returns whether this shard, as the id's home, can create the object without claiming the id first.
-    pub(crate) fn needs_no_claim(&self, object: &OwnedId) -> bool {
-        self.accepts_home_writes(object.id) && !self.id_records.conflicts_with(object)
+    pub(crate) fn can_create_without_id_claim(&self, object: &IdWithOwner) -> bool {
+        self.may_write_forwarding_record(object.id) && !self.id_records.conflicts_with(object)
     }
 
     /// Returns the number of slots that this shard serves, or zero if it was never split.
@@ -51,17 +51,17 @@ impl ShardLedger {
     }
 
     /// Returns the object if this shard serves it.
-    fn served_object(&self, kind: IdKind, id: u128) -> Option<OwnedId> {
+    fn object_if_served(&self, kind: IdKind, id: u128) -> Option<IdWithOwner> {
         let book = self.shard.book();
         let account = kind.account_of_object(book, id).filter(|account| book.accounts().serves(*account))?;
         let owner = OwningCustomer::from_account(account);
         // A split copies the bank's own objects, but only the first shard serves them.
-        (owner != OwningCustomer::BANK || self.number == 1).then_some(OwnedId { kind, id, owner })
+        (owner != OwningCustomer::BANK || self.number == 1).then_some(IdWithOwner { kind, id, owner })
     }
 
     /// Returns whether this shard has an id's object, a forwarding record for it, or neither.
-    pub(crate) fn id_presence(&self, asked: OwnedId) -> IdEntry<IdPresence> {
-        if let Some(object) = self.served_object(asked.kind, asked.id) {
+    pub(crate) fn id_presence(&self, asked: IdWithOwner) -> IdEntry<IdPresence> {
+        if let Some(object) = self.object_if_served(asked.kind, asked.id) {
             return IdEntry::new(object, IdPresence::Here);
         }
         let record = self.id_records.get(asked.kind, asked.id);
@@ -70,8 +70,8 @@ impl ShardLedger {
     }
 
     /// Wraps entries as the response to a query.
-    pub(crate) fn build_id_listing(&self, entries: Vec<IdEntry<IdPresence>>) -> IdListing {
-        IdListing {
+    pub(crate) fn build_id_query_response(&self, entries: Vec<IdEntry<IdPresence>>) -> IdQueryResponse {
+        IdQueryResponse {
             stage: self.id_records.stage(),
             has_more: false,
             slots: self.served_slot_count(),
@@ -80,23 +80,23 @@ impl ShardLedger {
     }
 
     /// Returns one page of the objects that this shard serves.
-    pub(crate) fn list_served_object_ids(&self, page: usize) -> IdListing {
+    pub(crate) fn list_served_object_ids(&self, page: usize) -> IdQueryResponse {
         let start = page.saturating_mul(OBJECTS_PER_PAGE);
         let end = start.saturating_add(OBJECTS_PER_PAGE);
         let entries = self.served_object_ids(start, end).map(|object| IdEntry::new(object, IdPresence::Here));
         let has_more = IdKind::ALL.iter().any(|kind| kind.id_at(self.shard.book(), end).is_some());
-        IdListing { has_more, ..self.build_id_listing(entries.collect()) }
+        IdQueryResponse { has_more, ..self.build_id_query_response(entries.collect()) }
     }
 
     /// Iterates over the served objects of all kinds in a range of positions.
-    fn served_object_ids(&self, start: usize, end: usize) -> impl Iterator<Item = OwnedId> {
+    fn served_object_ids(&self, start: usize, end: usize) -> impl Iterator<Item = IdWithOwner> {
         IdKind::ALL.iter().copied().flat_map(move |kind| {
             let ids = (start..end).map_while(move |position| kind.id_at(self.shard.book(), position));
-            ids.filter_map(move |id| self.served_object(kind, id))
+            ids.filter_map(move |id| self.object_if_served(kind, id))
         })
     }
 
-    pub(super) fn apply_record_command(&mut self, number: u16, body: &[u8]) -> io::Result<Bytes> {
+    pub(super) fn apply_forwarding_record_command(&mut self, number: u16, body: &[u8]) -> io::Result<Bytes> {
         if number == ADVANCE_BACKFILL_STAGE {
             let stage = body.first().copied().and_then(BackfillStage::from_number);
             self.id_records
@@ -105,12 +105,12 @@ impl ShardLedger {
         }
         let changes = id_entries::decode::<ForwardingRecordChange>(body);
         let changes = changes.ok_or_else(|| invalid_entry_error("malformed forwarding record"))?;
-        if !changes.iter().all(|change| self.accepts_home_writes(change.object.id)) {
+        if !changes.iter().all(|change| self.may_write_forwarding_record(change.object.id)) {
             return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
         }
         let mut results = Vec::with_capacity(changes.len());
         for change in &changes {
-            if self.served_object(change.object.kind, change.object.id).is_none() {
+            if self.object_if_served(change.object.kind, change.object.id).is_none() {
                 self.id_records.apply(change);
             }
             results.push(self.id_presence(change.object));
@@ -141,15 +141,15 @@ impl ShardLedger {
             return;
         };
         let served = ownership.served;
-        let is_release = number == split_command::kind::SPLIT_RELEASE_KIND
+        let is_release = number == split_command::kind::SPLIT_RELEASE_SLOTS_KIND
             && self.shard.book().behaviour().forwards_ids_from_home_slots();
         if let Some(moving) = ownership.leaving.as_ref().filter(|_| is_release).map(|leaving| leaving.slots) {
-            let is_separated = |object: &OwnedId| {
+            let is_separated = |object: &IdWithOwner| {
                 let home = home_slot_of_id(object.id);
                 served.has(home)
                     && moving.has(home) != object.owner.slot().is_some_and(|slot| moving.has(slot))
             };
-            let separated: Vec<OwnedId> =
+            let separated: Vec<IdWithOwner> =
                 self.served_object_ids(0, usize::MAX).filter(is_separated).collect();
             for object in separated {
                 self.id_records.apply(&IdEntry::new(object, ForwardingRecordChange::Register));

@@ -92,15 +92,16 @@ impl ShardLedger {
         }
         let products: Vec<ProductId> = demands.iter().map(|demand| demand.product).collect();
         for product in &products {
-            self.shard.set_remote_usage(*product, self.lending_quotas.begin_command_under_quota(*product));
+            self.shard
+                .set_remote_product_usage(*product, self.lending_quotas.begin_command_under_quota(*product));
         }
         Ok(products)
     }
 
     /// Removes the restrictions that [`Self::enforce_quotas`] set. They are never part of a checkpoint.
-    pub(super) fn lift_quotas(&mut self, products: &[ProductId]) {
+    pub(super) fn clear_quota_restrictions(&mut self, products: &[ProductId]) {
         for product in products {
-            self.shard.set_remote_usage(*product, [0; 2]);
+            self.shard.set_remote_product_usage(*product, [0; 2]);
         }
     }
 }

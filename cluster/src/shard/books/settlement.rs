@@ -51,12 +51,12 @@ impl ShardLedger {
                 );
                 self.cross_shard_transfers.remove(decision.id);
             } else {
-                self.apply_decision_to_hold(decision, status, open.is_reservation(), &mut settles)?;
+                self.apply_decision_to_reservation(decision, status, open.is_reservation(), &mut settles)?;
                 self.settled.push((TransferMilestone::Decision, decision.id, result));
             }
             results.push((result, EventDisposition::Final));
         }
-        self.settle_holds(proposal, settles)?;
+        self.settle_reservations(proposal, settles)?;
         self.settle_single_record_payments(proposal, &decisions, &mut results)?;
         let mut response = BytesMut::with_capacity(target_decisions.len() * records::RESULT_BYTES);
         for (result, state) in results {
@@ -66,7 +66,7 @@ impl ShardLedger {
     }
 
     /// Applies a decision to a reservation that has its own record.
-    fn apply_decision_to_hold(
+    fn apply_decision_to_reservation(
         &mut self,
         decision: &LegDecision,
         status: Status,
@@ -88,12 +88,12 @@ impl ShardLedger {
         Ok(())
     }
 
-    fn settle_holds(&mut self, proposal: u64, settles: Vec<Transfer>) -> io::Result<()> {
+    fn settle_reservations(&mut self, proposal: u64, settles: Vec<Transfer>) -> io::Result<()> {
         let voids: Vec<bool> = settles
             .iter()
             .map(|settle| settle.flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
             .collect();
-        let outcomes = self.resolve_pending(proposal, Step::Settle, settles)?;
+        let outcomes = self.post_or_void_with_derived_ids(proposal, Step::Settle, settles)?;
         for (voids, outcome) in voids.into_iter().zip(outcomes) {
             // A reservation that expires at this exact time is released anyway.
             let expired = voids && outcome.status == Status::PendingTransferExpired;

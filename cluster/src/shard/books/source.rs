@@ -47,7 +47,7 @@ pub(super) enum CrossShardFlags {
 
 impl ShardLedger {
     /// Source shard: reserves the cross-shard transfers and posts the rest, in batch order.
-    pub(super) fn apply_outgoing(
+    pub(super) fn apply_outgoing_transfers(
         &mut self,
         proposal: u64,
         events: &[Transfer],
@@ -98,10 +98,10 @@ impl ShardLedger {
         if self.shard.book().behaviour().rejects_cross_shard_posts_of_closed_payers()
             && steps.iter().any(|step| matches!(step, SourceStep::End))
         {
-            self.shard.expect_client_posts();
-            self.shard.expect_closed_payees(closed_payees);
+            self.shard.mark_next_posts_as_from_client();
+            self.shard.set_posts_to_closed_payees(closed_payees);
         }
-        let outcomes = self.post_with_claim_payments(proposal, &records, due)?;
+        let outcomes = self.post_with_receivable_payments(proposal, &records, due)?;
         self.record_outgoing_results(events, &steps, records.iter().zip(outcomes))
     }
 
@@ -198,7 +198,7 @@ impl ShardLedger {
             let pending_id = self.unused_pending_id(event.pending_id);
             return Ok((SourceStep::Plain, Some(Transfer { pending_id, ..*event })));
         }
-        let event = &Transfer { pending_id: self.carried_over_id(event.pending_id)?, ..*event };
+        let event = &Transfer { pending_id: self.reservation_id_after_split(event.pending_id)?, ..*event };
         let standalone_step =
             if self.is_awaiting_decision(event.pending_id) || created_in_batch.contains(&event.pending_id) {
                 Some(SourceStep::Wait(event.pending_id))
@@ -216,7 +216,7 @@ impl ShardLedger {
             }
             return Ok((step, None));
         }
-        let clearing = self.remote_payee_clearing(event)?;
+        let clearing = self.remote_payee_clearing_account(event)?;
         let end = Transfer { credit_account_id: clearing.unwrap_or(event.credit_account_id), ..*event };
         let is_open = self.cross_shard_transfers.get(event.pending_id).is_some();
         Ok((if is_open { SourceStep::End } else { SourceStep::Plain }, Some(end)))
@@ -251,7 +251,7 @@ impl ShardLedger {
         let has_one_record = self.shard.book().behaviour().posts_one_record_per_side()
             && !requested.flags.contains(TransferFlags::PENDING);
         // The id dates from when payer and payee were on one shard, so the book returns the result.
-        if !has_one_record && self.slot_ownership.is_some() && self.exists_as_local(requested.id)? {
+        if !has_one_record && self.slot_ownership.is_some() && self.exists_as_local_transfer(requested.id)? {
             return Ok((SourceStep::Plain, Some(steps::without_ledger_initiated_flag(requested))));
         }
         if steps::payee_code_of(event).is_none() && self.needs_payee_code(requested) {
@@ -259,7 +259,7 @@ impl ShardLedger {
         }
         let clearing = clearing_account(self.number, target, requested.ledger);
         Ok(match clearing.filter(|_| is_well_formed(requested)) {
-            Some(_) if self.is_too_large(requested)? => {
+            Some(_) if self.is_new_transfer_over_limit(requested)? => {
                 (SourceStep::Reject(Status::OverflowsCreditsPosted), None)
             }
             Some(clearing) if has_one_record => (
@@ -301,12 +301,12 @@ impl ShardLedger {
     }
 
     /// Returns whether a transfer exists and did not cross shards.
-    fn exists_as_local(&self, id: TransferId) -> io::Result<bool> {
+    fn exists_as_local_transfer(&self, id: TransferId) -> io::Result<bool> {
         Ok(self.find_transfer_record(id)?.is_some_and(|record| !is_clearing(record.credit_account_id)))
     }
 
     /// Returns the id of the reservation that replaced this one when a split separated payer and payee.
-    fn carried_over_id(&self, pending: TransferId) -> io::Result<TransferId> {
+    fn reservation_id_after_split(&self, pending: TransferId) -> io::Result<TransferId> {
         if self.slot_ownership.is_none() || self.shard.book().pendings().get(pending).is_some() {
             return Ok(pending);
         }
@@ -316,7 +316,7 @@ impl ShardLedger {
 
     /// If a post or void names the payee of a cross-shard transfer, returns the clearing account that
     /// represents the payee on this shard.
-    fn remote_payee_clearing(&self, end: &Transfer) -> io::Result<Option<AccountId>> {
+    fn remote_payee_clearing_account(&self, end: &Transfer) -> io::Result<Option<AccountId>> {
         let payee = end.credit_account_id;
         let is_local =
             || self.slot_ownership.is_none() && self.shard.book().accounts().slot_of(payee).is_some();
@@ -356,7 +356,7 @@ impl ShardLedger {
             return Ok((outcome, EventDisposition::InFlight));
         }
         if outcome.status == Status::Exists || outcome.status.means_id_is_used() {
-            return self.on_duplicate_send(&requested, outcome);
+            return self.handle_duplicate_payment_id(&requested, outcome);
         }
         Ok((outcome, EventDisposition::Final))
     }
@@ -364,7 +364,7 @@ impl ShardLedger {
     /// Handles a payment whose id already exists: it is in flight, it predates single-record payments, or the
     /// book's result is final.
     #[cold]
-    fn on_duplicate_send(
+    fn handle_duplicate_payment_id(
         &self,
         requested: &Transfer,
         outcome: Outcome<Status>,
@@ -419,7 +419,7 @@ impl ShardLedger {
             ));
             return Ok((outcome, EventDisposition::InFlight));
         }
-        let outcome = self.match_moved_payee(requested, outcome)?;
+        let outcome = self.match_retry_after_payee_moved(requested, outcome)?;
         if outcome.status != Status::Exists {
             return Ok((outcome, EventDisposition::Final));
         }
@@ -435,7 +435,7 @@ impl ShardLedger {
 
     /// Recognises a retry whose payee has moved to another shard since the reservation. The clearing account
     /// then differs, but the transfer is the same.
-    fn match_moved_payee(
+    fn match_retry_after_payee_moved(
         &self,
         requested: &Transfer,
         outcome: Outcome<Status>,
@@ -478,7 +478,7 @@ impl ShardLedger {
 
     /// Applies a command for receipts or chain resolution. These do not support cross-shard transfers, so the
     /// reservations of such transfers are hidden from them.
-    pub(super) fn apply_hiding_cross_shard(
+    pub(super) fn apply_with_local_reservations(
         &mut self,
         proposal: u64,
         command_kind: u16,

@@ -14,7 +14,7 @@
 use super::{ClearingAccounts, ShardLedger, invalid_entry_error};
 use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
 use crate::shard::slot_ownership::{
-    DepartingCustomers, ExcludedBalances, ReportingEpoch, ShardHistoryStart, SlotOwnership,
+    BalancesOfOtherShards, DepartingCustomers, ReportingEpoch, ShardHistoryStart, SlotOwnership,
 };
 use fen_book::clearing::{Step, clearing_account, step_id};
 use fen_book::home::{Home, Slots, home};
@@ -31,17 +31,17 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 /// The command kind numbers.
 pub mod kind {
     /// On the parent: releases the customers that will move to the other shard.
-    pub const SPLIT_RELEASE_KIND: u16 = 272;
+    pub const SPLIT_RELEASE_SLOTS_KIND: u16 = 272;
     /// On the child: starts serving those customers.
     pub const SPLIT_TAKE_OVER_KIND: u16 = 273;
     /// On the parent: stops serving those customers.
-    pub const SPLIT_CLOSE_KIND: u16 = 274;
+    pub const SPLIT_STOP_SERVING_KIND: u16 = 274;
     /// On the parent: resumes normal operation, now that all nodes know the child.
     pub const SPLIT_RESUME_KIND: u16 = 275;
 
     /// Returns whether a command kind is one of these.
     pub fn is_split_command(number: u16) -> bool {
-        (SPLIT_RELEASE_KIND..=SPLIT_RESUME_KIND).contains(&number)
+        (SPLIT_RELEASE_SLOTS_KIND..=SPLIT_RESUME_KIND).contains(&number)
     }
 }
 
@@ -80,9 +80,9 @@ impl ShardLedger {
         let command = SplitCommand::read_from_bytes(body)
             .map_err(|_| invalid_entry_error("invalid size of a shard split command"))?;
         match number {
-            kind::SPLIT_RELEASE_KIND => self.release_slots(proposal, &command),
+            kind::SPLIT_RELEASE_SLOTS_KIND => self.release_slots(proposal, &command),
             kind::SPLIT_TAKE_OVER_KIND => self.adopt_incoming_slots(proposal),
-            kind::SPLIT_CLOSE_KIND => self.stop_serving_moved_customers(proposal, command.other),
+            kind::SPLIT_STOP_SERVING_KIND => self.stop_serving_moved_customers(proposal, command.other),
             _resume => {
                 if let Some(slot_ownership) = &mut self.slot_ownership {
                     slot_ownership.leaving.take_if(|leaving| leaving.to == command.other);
@@ -100,7 +100,7 @@ impl ShardLedger {
         // No reservation expires in the child's copy until the child has taken over. Until then, the parent decides
         // how reservations end.
         let deciding = if slot_ownership.shard == self.number {
-            slot_ownership.slots_deciding_reservations()
+            slot_ownership.slots_owning_reservations()
         } else {
             Slots::NONE
         };
@@ -160,7 +160,7 @@ impl ShardLedger {
                 release.id = self.find_unused_step_id(release.id, Step::Release)?;
             }
         }
-        let released = self.post_carried_over(proposal, &releases, &BTreeMap::new())?;
+        let released = self.post_replacement_reservations(proposal, &releases, &BTreeMap::new())?;
         let mut carried: Vec<(Transfer, CrossShardTransfer)> = Vec::new();
         let mut clearing = ClearingAccounts::default();
         for ((transfer, expires_at), released) in between.iter().zip(released) {
@@ -188,14 +188,14 @@ impl ShardLedger {
         }
         self.open_missing_clearing_accounts(proposal, &clearing)?;
         let holds: Vec<Transfer> = carried.iter().map(|(hold, _)| *hold).collect();
-        let holds = self.post_carried_over(proposal, &holds, &counted_times)?;
+        let holds = self.post_replacement_reservations(proposal, &holds, &counted_times)?;
         let held = carried.into_iter().zip(holds).filter(|(_, status)| *status == Status::Created);
         let held: Vec<(Transfer, CrossShardTransfer)> = held.map(|(carried, _)| carried).collect();
         let leg = |(hold, cross_shard): &(Transfer, CrossShardTransfer)| {
             super::target::build_target_leg(&cross_shard.transfer, hold.credit_account_id)
         };
         let legs: Vec<Transfer> = held.iter().map(leg).collect();
-        let legs = self.post_carried_over(proposal, &legs, &BTreeMap::new())?;
+        let legs = self.post_replacement_reservations(proposal, &legs, &BTreeMap::new())?;
         let mut voids = Vec::new();
         for ((hold, cross_shard), leg) in held.into_iter().zip(legs) {
             if leg != Status::Created {
@@ -217,7 +217,7 @@ impl ShardLedger {
     /// Posts transfers that replace previously authorised reservations. They are not checked again, and the amounts
     /// counted as spent do not change. `counted_times` gives the time at which each original reservation was
     /// counted as spent.
-    fn post_carried_over(
+    fn post_replacement_reservations(
         &mut self,
         proposal: u64,
         events: &[Transfer],
@@ -232,7 +232,7 @@ impl ShardLedger {
                 let counted_at = counted_times.get(&event.id).copied().unwrap_or_default();
                 (event.id, PaymentStep::CarriesOver(counted_at))
             };
-            self.shard.set_payment_steps(chunk.iter().map(step).collect());
+            self.shard.set_cross_shard_payment_steps(chunk.iter().map(step).collect());
             statuses.extend(self.post_in_chunks(proposal, chunk)?);
         }
         Ok(statuses)
@@ -264,7 +264,7 @@ impl ShardLedger {
         let incoming = slot_ownership.leaving.filter(|leaving| leaving.to == self.number);
         let served =
             incoming.ok_or_else(|| invalid_entry_error("the copy was not made for this shard"))?.slots;
-        self.drain_parent_funds(proposal, slot_ownership.shard)?;
+        self.drain_copied_bank_balances(proposal, slot_ownership.shard)?;
         self.shard.split_loans(&served, Side::Child);
         let source = slot_ownership.shard;
         let contested = self.cross_shard_transfers.contested_ids();
@@ -274,7 +274,7 @@ impl ShardLedger {
                 .then(|| cross_shard.with_source_shard(cross_shard.source_shard(source)))
         });
         self.shard.forget_sent(&dropped);
-        self.burn_moved_ids(proposal, &contested)?;
+        self.mark_moved_payment_ids_used(proposal, &contested)?;
         let since = self.allocate_split_timestamp(proposal)?;
         let book = self.shard.book();
         let shard_split = ShardHistoryStart {
@@ -304,7 +304,7 @@ impl ShardLedger {
 
     /// Drains the available balance of the bank's own balance-constrained accounts in the copy. Each shard
     /// enforces the constraint on its own part, and the funds stay with the parent.
-    fn drain_parent_funds(&mut self, proposal: u64, parent: u32) -> io::Result<()> {
+    fn drain_copied_bank_balances(&mut self, proposal: u64, parent: u32) -> io::Result<()> {
         let accounts = self.shard.book().accounts();
         let mut events = Vec::new();
         let mut clearing = ClearingAccounts::default();
@@ -371,7 +371,7 @@ impl ShardLedger {
             .cross_shard_transfers
             .update_or_remove(|cross_shard| (!has_moved(cross_shard)).then_some(*cross_shard));
         self.shard.forget_sent(&moved);
-        self.burn_moved_ids(proposal, &contested)?;
+        self.mark_moved_payment_ids_used(proposal, &contested)?;
         let before = slot_ownership.epochs.last().map_or(&[][..], |epoch| &epoch.apart);
         let before: BTreeMap<u128, [u128; 4]> = before.iter().copied().collect();
         let balances_reported_by_other_shards = self.balances_reported_by_other_shards(&served, |account| {
@@ -392,7 +392,7 @@ impl ShardLedger {
         &self,
         served: &Slots,
         posted: impl Fn(&Account) -> (Amount, Amount),
-    ) -> Vec<ExcludedBalances> {
+    ) -> Vec<BalancesOfOtherShards> {
         let book = self.shard.book();
         let mut local_pending: BTreeMap<AccountId, [u128; 2]> = BTreeMap::new();
         for pending in book.pendings().by_age() {
@@ -419,7 +419,7 @@ impl ShardLedger {
             (account.id.get(), balances)
         };
         let parts = bank_accounts(book.accounts()).map(|(_, account)| part(account));
-        let mut balances_reported_by_other_shards: Vec<ExcludedBalances> =
+        let mut balances_reported_by_other_shards: Vec<BalancesOfOtherShards> =
             parts.filter(|(_, balances)| *balances != [0; 4]).collect();
         balances_reported_by_other_shards.sort_unstable();
         balances_reported_by_other_shards

@@ -18,7 +18,7 @@ use zerocopy::IntoBytes;
 
 impl ShardLedger {
     /// Target shard: posts incoming legs or rejects them permanently.
-    pub(super) fn apply_incoming(
+    pub(super) fn apply_incoming_transfers(
         &mut self,
         proposal: u64,
         (source, target): (u32, u32),
@@ -51,14 +51,14 @@ impl ShardLedger {
         if has_arrivals {
             self.shard.moves_between_shards();
         }
-        let outcomes = self.post_with_claim_payments(proposal, &legs, due)?;
+        let outcomes = self.post_with_receivable_payments(proposal, &legs, due)?;
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());
         for ((transfer, leg), outcome) in requested.iter().zip(&legs).zip(outcomes) {
             let leg_decision = if transfer.flags.contains(TransferFlags::TO_OTHER_SHARD) {
-                if outcome.status.means_id_is_used() && self.is_held_by_undecided_payment(leg.id) {
+                if outcome.status.means_id_is_used() && self.is_id_used_by_undecided_payment(leg.id) {
                     self.cross_shard_transfers.mark_contested(leg.id);
                 }
-                self.arrival_decision(transfer, leg.id, outcome.status)?
+                self.incoming_payment_decision(transfer, leg.id, outcome.status)?
             } else {
                 let decided =
                     matches!(outcome.status, Status::Created | Status::Exists | Status::IdAlreadyFailed)
@@ -86,13 +86,13 @@ impl ShardLedger {
             }
         }
         if !aborted.is_empty() {
-            self.shard.set_payment_steps(aborted);
+            self.shard.set_cross_shard_payment_steps(aborted);
             self.timestamp_and_apply(proposal, &Command::Pulse)?;
         }
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());
         for transfer in requested {
             let leg_decision = if has_one_record(transfer) {
-                self.arrival_decision(transfer, transfer.id, Status::Exists)?
+                self.incoming_payment_decision(transfer, transfer.id, Status::Exists)?
             } else {
                 let known = self.leg_decision(transfer.id, id(transfer))?;
                 known.unwrap_or_else(|| LegDecision::new(transfer.id, Status::IdAlreadyFailed, Amount::ZERO))
@@ -103,7 +103,7 @@ impl ShardLedger {
     }
 
     /// Returns the decision for a payment that arrived under its own id. Retries get the same decision.
-    fn arrival_decision(
+    fn incoming_payment_decision(
         &self,
         requested: &Transfer,
         id: TransferId,
@@ -129,7 +129,7 @@ impl ShardLedger {
             }
             // The id is held by a payment that is itself undecided. That payment may still fail, and it must if it
             // goes in the opposite direction, so the incoming payment must not get `Exists`.
-            None if status.means_id_is_used() && self.is_held_by_undecided_payment(id) => {
+            None if status.means_id_is_used() && self.is_id_used_by_undecided_payment(id) => {
                 rejected(Status::IdAlreadyFailed)
             }
             // The id belongs to a different transfer on this shard.
@@ -142,17 +142,21 @@ impl ShardLedger {
     /// Marks the `contested` ids as permanently used if a split has moved their payments to another shard. An
     /// incoming payment was rejected only because such a payment held its id, so a late duplicate of the incoming
     /// payment would otherwise be credited.
-    pub(super) fn burn_moved_ids(&mut self, proposal: u64, contested: &[TransferId]) -> io::Result<()> {
+    pub(super) fn mark_moved_payment_ids_used(
+        &mut self,
+        proposal: u64,
+        contested: &[TransferId],
+    ) -> io::Result<()> {
         for id in contested {
             if self.cross_shard_transfers.get(*id).is_none() {
-                self.shard.set_payment_steps(BTreeMap::from([(*id, PaymentStep::GivenUp)]));
+                self.shard.set_cross_shard_payment_steps(BTreeMap::from([(*id, PaymentStep::GivenUp)]));
                 self.timestamp_and_apply(proposal, &Command::Pulse)?;
             }
         }
         Ok(())
     }
 
-    fn is_held_by_undecided_payment(&self, id: TransferId) -> bool {
+    fn is_id_used_by_undecided_payment(&self, id: TransferId) -> bool {
         self.shard.book().behaviour().reserves_ids_of_undecided_payments()
             && self.cross_shard_transfers.get(id).is_some_and(CrossShardTransfer::has_one_record)
     }
@@ -184,7 +188,7 @@ impl ShardLedger {
         };
         let ends: Vec<Transfer> = ends.iter().map(end).collect();
         let outcomes = if self.shard.book().behaviour().avoids_step_id_collisions() {
-            self.resolve_pending(proposal, Step::LegEnd, ends)?
+            self.post_or_void_with_derived_ids(proposal, Step::LegEnd, ends)?
         } else {
             self.post_transfers(proposal, &ends)?
         };

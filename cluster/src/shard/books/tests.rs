@@ -277,7 +277,7 @@ impl TestBank {
     /// Moves the second half of the customers to a new shard, running `between_steps` between the steps.
     fn split_shard(&mut self, mut between_steps: impl FnMut(&mut Self)) {
         let command = SplitCommand::new(2, staying_slots(), moving_slots());
-        self.apply(0, split_order::SPLIT_RELEASE_KIND, command.as_bytes());
+        self.apply(0, split_order::SPLIT_RELEASE_SLOTS_KIND, command.as_bytes());
         between_steps(self);
         let mut child = copy_for_child_shard(&mut self.shards[0], 2);
         let early = child.apply(self.now, kind::RESERVE_ON_SOURCE, &[]).unwrap();
@@ -288,13 +288,13 @@ impl TestBank {
             child
                 .apply_split_command(self.now, split_order::SPLIT_TAKE_OVER_KIND, to_child.as_bytes())
                 .unwrap();
-            self.apply(0, split_order::SPLIT_CLOSE_KIND, command.as_bytes());
+            self.apply(0, split_order::SPLIT_STOP_SERVING_KIND, command.as_bytes());
         }
         self.shards.push(child);
         self.apply(0, split_order::SPLIT_RESUME_KIND, command.as_bytes());
         // A late command from a completed split changes nothing.
         let before = self.shards[0].state_digest();
-        self.apply(0, split_order::SPLIT_RELEASE_KIND, command.as_bytes());
+        self.apply(0, split_order::SPLIT_RELEASE_SLOTS_KIND, command.as_bytes());
         assert_eq!(self.shards[0].state_digest(), before);
     }
 }
@@ -500,7 +500,7 @@ fn aborted_split_leaves_customers_on_the_parent() {
         assert_same_result(&mut unsplit, &mut split, event);
     }
     let command = SplitCommand::new(2, staying_slots(), moving_slots());
-    split.apply(0, split_order::SPLIT_RELEASE_KIND, command.as_bytes());
+    split.apply(0, split_order::SPLIT_RELEASE_SLOTS_KIND, command.as_bytes());
     split.apply(0, split_order::SPLIT_RESUME_KIND, command.as_bytes());
     for event in reserved.into_iter().chain([
         sample_transfer(4, f, s, 1),

@@ -19,7 +19,7 @@ pub(super) const CLOCK_SLEW_BEHAVIOUR_MIN: u16 = 2;
 
 /// The first behaviour version whose ledger digest excludes the time. All replicas must use the same rule, or
 /// their digests differ.
-pub(super) const NOT_IN_DIGEST_SINCE: u16 = 5;
+pub(super) const TIME_NOT_IN_DIGEST_BEHAVIOUR_MIN: u16 = 5;
 
 /// The state that slews ledger time. See the module documentation.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]

@@ -10,8 +10,8 @@
 //! changed are written. Their number doubles with the number of records, which rewrites all of them once.
 
 use super::{
-    CUSTOMER_RECORDS_TABLE_ID, CustomerRecordId, CustomerRecords, RecordWrite, RecordsCommand, RecordsState,
-    StoredRecord,
+    CUSTOMER_RECORDS_TABLE_ID, CustomerRecordId, CustomerRecords, CustomerRecordsState, RecordWrite,
+    RecordsCommand, StoredRecord,
 };
 use crate::shard::error::CheckpointTableError;
 use crate::shard::page_changes::PageChanges;
@@ -126,7 +126,8 @@ impl CustomerRecords {
         if bytes.is_empty() {
             return Some(Self::default());
         }
-        let mut state = RecordsState { is_migrated: decode_bool(&mut bytes)?, ..RecordsState::default() };
+        let mut state =
+            CustomerRecordsState { is_migrated: decode_bool(&mut bytes)?, ..CustomerRecordsState::default() };
         for _ in 0..bytes.try_get_u64_le().ok()? {
             state.recent_commands.push_back(bytes.try_get_u128_le().ok()?);
         }

@@ -15,7 +15,7 @@ struct QuotaRound {
 }
 
 #[test]
-fn overlapping_rounds_never_lend_more_than_the_limit() {
+fn overlapping_quota_rounds_never_exceed_the_lending_limit() {
     let (mut state, product, mut highest) = (1_u64, sample_demand(0).product, 0);
     let mut below = |end: usize| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);

@@ -13,7 +13,7 @@ use crossbeam_channel::{Receiver, Sender, TryRecvError, TrySendError, bounded, u
 use fen_book::snapshot::TablePage;
 use fen_ledger::checkpoint::{self, CheckpointWork};
 use fen_ledger::shard::{CheckpointHeader, Shard};
-use fen_raft::{BackgroundWorker, Executor, SnapshotMark};
+use fen_raft::{BackgroundWorker, Executor, SnapshotMetadata};
 use fen_store::checkpoint::{Generation, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
@@ -45,7 +45,7 @@ struct CheckpointJob {
 }
 
 struct CheckpointInProgress {
-    meta: SnapshotMark,
+    meta: SnapshotMetadata,
     chunk: u32,
     /// The page channel, until the writer has all pages.
     pages: Option<Sender<CheckpointWork>>,
@@ -60,7 +60,7 @@ struct CheckpointInProgress {
 
 /// A checkpoint that is complete and durable.
 pub(super) struct DurableCheckpoint {
-    pub(super) meta: SnapshotMark,
+    pub(super) meta: SnapshotMetadata,
     pub(super) chunk: u32,
     pub(super) generation: Arc<Generation>,
 }
@@ -127,7 +127,7 @@ impl CheckpointWriter {
         (frozen, pages): (&CheckpointHeader, Vec<TablePage>),
         header: Vec<u8>,
         (extra_pages, forwarding, customers): (Vec<(PageId, Vec<u8>)>, PageChanges, CustomerRecords),
-        meta: SnapshotMark,
+        meta: SnapshotMetadata,
     ) -> io::Result<()> {
         let (page_sender, work) =
             if self.may_block { bounded(QUEUED_CHECKPOINT_STEPS_MAX) } else { unbounded() };
@@ -187,7 +187,7 @@ impl CheckpointWriter {
                 }
             },
         };
-        if shard.retire_step().map_err(io::Error::other)? {
+        if shard.run_retirement_step().map_err(io::Error::other)? {
             in_progress.generation = Some(generation);
             return Ok(CheckpointWriteProgress::More);
         }

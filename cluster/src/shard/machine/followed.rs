@@ -9,7 +9,7 @@ pub(crate) mod propose;
 
 use super::ShardMachine;
 use crate::entry_batch::{self, EntryBatchOrigin};
-use crate::shard::checkpoint_tables::{TIME_PAGE, decode_latest_log_time};
+use crate::shard::checkpoint_tables::{CHECKPOINT_TIME_PAGE, decode_latest_log_time};
 use crate::shard::kind::PULSE;
 use bytes::{Bytes, BytesMut};
 use fen_raft::MachineResponse;
@@ -17,11 +17,11 @@ use fen_store::checkpoint::{Generation, PAGE_BYTES};
 use std::io;
 use std::ops::Range;
 
-/// The byte range in the [`TIME_PAGE`] that holds the index of the last followed entry, or 0 for none.
-const FOLLOWED_INDEX_RANGE: Range<usize> = 16..24;
+/// The byte range in the [`CHECKPOINT_TIME_PAGE`] that holds the index of the last followed entry, or 0 for none.
+const PRIMARY_INDEX_BYTE_RANGE: Range<usize> = 16..24;
 
-/// The byte range in the [`TIME_PAGE`] that holds the entry of the parent's log at which the shard was copied.
-const COPIED_AT_BYTE_RANGE: Range<usize> = 24..32;
+/// The byte range in the [`CHECKPOINT_TIME_PAGE`] that holds the entry of the parent's log at which the shard was copied.
+const SPLIT_COPY_INDEX_BYTE_RANGE: Range<usize> = 24..32;
 
 fn read_u64_in_range(page: &[u8], range: Range<usize>) -> u64 {
     page[range].first_chunk().map_or(0, |number| u64::from_le_bytes(*number))
@@ -31,29 +31,29 @@ fn read_u64_in_range(page: &[u8], range: Range<usize>) -> u64 {
 /// copied.
 pub(super) fn read_checkpoint_time_page(checkpoint: &Generation) -> io::Result<(u64, Option<u64>, u64)> {
     let mut page = vec![0; PAGE_BYTES];
-    if !checkpoint.read(TIME_PAGE, &mut page).map_err(io::Error::other)? {
+    if !checkpoint.read(CHECKPOINT_TIME_PAGE, &mut page).map_err(io::Error::other)? {
         return Ok((0, None, 0));
     }
     Ok((
         decode_latest_log_time(&page),
-        last_followed_index(&page),
-        read_u64_in_range(&page, COPIED_AT_BYTE_RANGE),
+        last_replicated_primary_index(&page),
+        read_u64_in_range(&page, SPLIT_COPY_INDEX_BYTE_RANGE),
     ))
 }
 
-/// Returns the last followed entry in a checkpoint's [`TIME_PAGE`].
-pub(crate) fn last_followed_index(page: &[u8]) -> Option<u64> {
-    Some(read_u64_in_range(page, FOLLOWED_INDEX_RANGE)).filter(|index| *index != 0)
+/// Returns the last followed entry in a checkpoint's [`CHECKPOINT_TIME_PAGE`].
+pub(crate) fn last_replicated_primary_index(page: &[u8]) -> Option<u64> {
+    Some(read_u64_in_range(page, PRIMARY_INDEX_BYTE_RANGE)).filter(|index| *index != 0)
 }
 
-/// Records in a checkpoint's [`TIME_PAGE`] the entry of the parent's log at which the shard was copied.
-pub(crate) fn write_copied_at_index(page: &mut [u8], index: u64) {
-    page[COPIED_AT_BYTE_RANGE].copy_from_slice(&index.to_le_bytes());
+/// Records in a checkpoint's [`CHECKPOINT_TIME_PAGE`] the entry of the parent's log at which the shard was copied.
+pub(crate) fn write_split_copy_index(page: &mut [u8], index: u64) {
+    page[SPLIT_COPY_INDEX_BYTE_RANGE].copy_from_slice(&index.to_le_bytes());
 }
 
-/// Sets or clears the last followed entry in a checkpoint's [`TIME_PAGE`].
-pub(crate) fn set_last_followed_index(page: &mut [u8], followed: Option<u64>) {
-    page[FOLLOWED_INDEX_RANGE].copy_from_slice(&followed.unwrap_or(0).to_le_bytes());
+/// Sets or clears the last followed entry in a checkpoint's [`CHECKPOINT_TIME_PAGE`].
+pub(crate) fn set_replicated_primary_index(page: &mut [u8], followed: Option<u64>) {
+    page[PRIMARY_INDEX_BYTE_RANGE].copy_from_slice(&followed.unwrap_or(0).to_le_bytes());
 }
 
 impl ShardMachine {
@@ -63,7 +63,7 @@ impl ShardMachine {
     }
 
     /// Stops following, so that the shard serves clients itself from now on.
-    pub(crate) fn stop_following(&mut self) {
+    pub(crate) fn stop_standby_replication(&mut self) {
         self.followed = None;
     }
 
@@ -79,17 +79,17 @@ impl ShardMachine {
             }
             (EntryBatchOrigin::Followed(_), _) => Some(MachineResponse::default()),
             (EntryBatchOrigin::Ends, _) => {
-                self.stop_following();
+                self.stop_standby_replication();
                 self.publish_proposer_hints();
                 Some(MachineResponse::default())
             }
-            (EntryBatchOrigin::Own, Some(_)) => Some(reject_commands_except_pulse(entry_batch)),
+            (EntryBatchOrigin::Own, Some(_)) => Some(reject_all_but_clock_ticks(entry_batch)),
         }
     }
 }
 
 /// Rejects every command except a pulse, which a node uses to check that the shard can commit.
-fn reject_commands_except_pulse(entry_batch: &Bytes) -> MachineResponse {
+fn reject_all_but_clock_ticks(entry_batch: &Bytes) -> MachineResponse {
     let mut responses = BytesMut::new();
     for command in entry_batch::unpack_entry_batch(entry_batch.clone()).unwrap_or_default() {
         let response: &[u8] =
@@ -102,7 +102,7 @@ fn reject_commands_except_pulse(entry_batch: &Bytes) -> MachineResponse {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::shard::machine::followed::propose::{FollowedEntries, propose_in_order};
+    use crate::shard::machine::followed::propose::{PrimarySiteEntries, propose_in_order};
     use fen_raft::EntryBatch;
     use std::convert::Infallible;
     use tokio::sync::mpsc;
@@ -122,17 +122,17 @@ mod tests {
     }
 
     #[test]
-    fn followed_entries_round_trip_and_invalid_ones_are_rejected() {
+    fn primary_site_entries_round_trip_and_invalid_ones_are_rejected() {
         let entry =
             |index| EntryBatch { timestamp: 7 + index, body: entry_batch::to_standby_entry(None, index) };
-        let request = FollowedEntries { entries: vec![entry(1), entry(2)], is_end: true };
+        let request = PrimarySiteEntries { entries: vec![entry(1), entry(2)], is_end: true };
         let bytes = request.encode();
-        assert_eq!(FollowedEntries::decode(bytes.clone()), Some(request));
+        assert_eq!(PrimarySiteEntries::decode(bytes.clone()), Some(request));
         for cut in [2, 14, bytes.len() - 1] {
-            assert_eq!(FollowedEntries::decode(bytes.slice(..cut)), None, "truncated at {cut}");
+            assert_eq!(PrimarySiteEntries::decode(bytes.slice(..cut)), None, "truncated at {cut}");
         }
         let own = EntryBatch { timestamp: 7, body: entry_batch::EntryBatchPacker::default().finish() };
-        let own = FollowedEntries { entries: vec![own], is_end: false };
-        assert_eq!(FollowedEntries::decode(own.encode()), None);
+        let own = PrimarySiteEntries { entries: vec![own], is_end: false };
+        assert_eq!(PrimarySiteEntries::decode(own.encode()), None);
     }
 }

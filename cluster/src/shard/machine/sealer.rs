@@ -90,7 +90,7 @@ impl ChunkSealer {
     /// Submits a chunk for sealing. Blocks while the queue is full, unless the disk is full.
     pub(super) fn seal(&mut self, chunk: Arc<Chunk>) -> io::Result<()> {
         self.backlog.push_back(chunk);
-        self.submit_backlog()?;
+        self.submit_queued_chunks()?;
         while !self.backlog.is_empty() && !self.disk_space.has_waiters() {
             match self.sealed.recv_timeout(DISK_FULL_POLL_INTERVAL) {
                 Ok(sealed) => self.record_seal_result(sealed),
@@ -99,13 +99,13 @@ impl ChunkSealer {
                     return Err(io::Error::other("the sealer thread has stopped"));
                 }
             }
-            self.submit_backlog()?;
+            self.submit_queued_chunks()?;
         }
         Ok(())
     }
 
     /// Submits as many chunks as fit: one in progress and the rest queued.
-    fn submit_backlog(&mut self) -> io::Result<()> {
+    fn submit_queued_chunks(&mut self) -> io::Result<()> {
         while self.in_flight <= QUEUED_CHUNKS_MAX {
             let Some(chunk) = self.backlog.pop_front() else { break };
             self.chunks.send(chunk)?;
@@ -120,11 +120,11 @@ impl ChunkSealer {
     }
 
     /// Returns the next chunk that has been sealed, if any.
-    pub(super) fn poll_sealed(&mut self) -> io::Result<Option<u32>> {
+    pub(super) fn poll_sealed_chunk(&mut self) -> io::Result<Option<u32>> {
         while let Ok(sealed) = self.sealed.try_recv() {
             self.record_seal_result(sealed);
         }
-        self.submit_backlog()?;
+        self.submit_queued_chunks()?;
         self.results.pop_front().transpose().map_err(io::Error::other)
     }
 

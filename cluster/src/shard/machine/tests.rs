@@ -41,9 +41,9 @@ pub(crate) fn sample_bank_payment(id: u128, credit: AccountId, flags: TransferFl
 }
 
 /// A schedule without delays.
-struct NoDelay;
+struct NoJobDelay;
 
-impl LatencyModel for NoDelay {
+impl LatencyModel for NoJobDelay {
     fn job_delay(&self, _worker: &str) -> Duration {
         Duration::ZERO
     }
@@ -53,7 +53,7 @@ impl LatencyModel for NoDelay {
 pub(crate) fn empty_test_machine() -> ShardMachine {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     let shard_folder = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap();
-    let executor = Executor::Tasks(Arc::new(NoDelay));
+    let executor = Executor::Tasks(Arc::new(NoJobDelay));
     ShardMachine::open(1, ReleaseVersions::CURRENT.behaviour, executor, shard_folder, &DiskSpace::default())
         .unwrap()
 }

@@ -6,7 +6,7 @@
 use super::{ShardReader, encode_protobuf, ledger_totals_to_wire, trial_balance};
 use crate::error::ServeError;
 use crate::shard::ShardMachine;
-use crate::shard::audit_cache::{SealedHistoryTotals, SharedSealedAudit};
+use crate::shard::audit_cache::{SealedHistoryTotals, SharedSealedHistoryAudit};
 use crate::shard::books::ShardLedger;
 use bytes::Bytes;
 use fen_api::wire;
@@ -37,7 +37,7 @@ impl ShardReader<'_> {
     }
 
     /// Returns the cached totals, computing them if necessary.
-    async fn cached_sealed_totals(&self) -> Result<SharedSealedAudit, ServeError> {
+    async fn cached_sealed_totals(&self) -> Result<SharedSealedHistoryAudit, ServeError> {
         let mut cached = self.proposer.audit_cache().0.lock().await;
         let sums = match cached.take().filter(SealedHistoryTotals::is_fresh) {
             Some(sums) => sums,
@@ -77,7 +77,7 @@ impl ShardReader<'_> {
     pub(super) async fn run_audit(&self, after_index: Option<u64>) -> Result<Bytes, ServeError> {
         let sealed = self.cached_sealed_totals().await?;
         let audit = match after_index {
-            Some(index) => self.audit_after_entry(index, &sealed).await?,
+            Some(index) => self.audit_at_log_index(index, &sealed).await?,
             None => None,
         };
         let audit = match audit {
@@ -90,10 +90,10 @@ impl ShardReader<'_> {
         Ok(encode_protobuf(&audit))
     }
 
-    async fn audit_after_entry(
+    async fn audit_at_log_index(
         &self,
         index: u64,
-        sealed: &SharedSealedAudit,
+        sealed: &SharedSealedHistoryAudit,
     ) -> Result<Option<wire::MemberAudit>, ServeError> {
         let (sender, receiver) = oneshot::channel();
         let sealed = sealed.clone();
@@ -112,7 +112,7 @@ impl ShardReader<'_> {
     }
 }
 
-fn finish_replica_audit(machine: &ShardMachine, sealed: &SharedSealedAudit) -> wire::MemberAudit {
+fn finish_replica_audit(machine: &ShardMachine, sealed: &SharedSealedHistoryAudit) -> wire::MemberAudit {
     let audit = sealed.lock().unwrap_or_else(PoisonError::into_inner).finish(machine.shard());
     build_replica_audit_report(machine.books(), &audit)
 }

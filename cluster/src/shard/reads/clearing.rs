@@ -14,7 +14,7 @@ use fen_ledger::{Cursor, Direction, LedgerError, LedgerResult};
 
 /// Sums the transfers sent from and received by this shard between two timestamps. Concurrent callers wait
 /// and reuse the result.
-fn settled_totals(
+fn settled_clearing_totals(
     tally: &ClearingTally,
     past: &impl Past,
     account_id: AccountId,
@@ -54,7 +54,7 @@ fn clearing_account_totals(
 ) -> LedgerResult<Vec<wire::ClearingAccount>> {
     let part = |account: wire::Account| {
         let id = AccountId::new(records::wide(account.id));
-        let ClearingAccountTotals { sent, arrived, .. } = settled_totals(tally, past, id, range)?;
+        let ClearingAccountTotals { sent, arrived, .. } = settled_clearing_totals(tally, past, id, range)?;
         Ok(wire::ClearingAccount {
             account: Some(account),
             settled: sent.count,

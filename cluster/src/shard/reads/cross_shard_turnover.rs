@@ -18,7 +18,7 @@ use fen_ledger::{
     Direction, LedgerResult, Period, Split, StatementQuery, Total, Turnover, TurnoverQuery, Turnovers,
     history,
 };
-use fen_store::segment::CodeFlow;
+use fen_store::segment::CodeTurnover;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The batch size for looking up reservations that were ended after the period.
@@ -33,7 +33,7 @@ pub(super) fn exclude_internal_steps(
     if let Some(account) = request.account_id {
         if !is_clearing(account) {
             let mut steps = TurnoverExclusions::new(request);
-            steps.scan_account(past, account, LegHandling::Count)?;
+            steps.scan_account(past, account, PayeeLegInclusion::Count)?;
             steps.subtract_from(past, turnovers)?;
         }
         return Ok(());
@@ -46,7 +46,7 @@ pub(super) fn exclude_internal_steps(
     })?;
     let mut steps = TurnoverExclusions::new(request);
     for account in accounts {
-        steps.scan_account(past, account, LegHandling::Exclude)?;
+        steps.scan_account(past, account, PayeeLegInclusion::Exclude)?;
     }
     steps.subtract_from(past, turnovers)
 }
@@ -54,7 +54,7 @@ pub(super) fn exclude_internal_steps(
 /// Whether the turnover includes the target shard's leg of a cross-shard transfer. For the payee, the leg
 /// represents the transfer. For everyone else, the post on the source shard does.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum LegHandling {
+enum PayeeLegInclusion {
     Count,
     Exclude,
 }
@@ -78,7 +78,7 @@ impl<'a> TurnoverExclusions<'a> {
         &mut self,
         past: &impl Past,
         account_id: AccountId,
-        legs: LegHandling,
+        legs: PayeeLegInclusion,
     ) -> LedgerResult<()> {
         let period = match self.request.period {
             Period::Valued { first, last } => Period::Booked { first, last },
@@ -99,13 +99,13 @@ impl<'a> TurnoverExclusions<'a> {
         Ok(())
     }
 
-    fn add_entry(&mut self, record: &Transfer, date: BusinessDate, legs: LegHandling) {
+    fn add_entry(&mut self, record: &Transfer, date: BusinessDate, legs: PayeeLegInclusion) {
         let date = (self.request.split == Split::Days).then_some(date);
         let key = (date, record.ledger.get(), record.code.get());
         let flow =
-            CodeFlow::from_transfer(record.ledger.get(), record.code.get(), record.flags, record.amount);
+            CodeTurnover::from_transfer(record.ledger.get(), record.code.get(), record.flags, record.amount);
         if is_clearing(record.debit_account_id) {
-            if let Some(flow) = flow.filter(|_| legs == LegHandling::Exclude) {
+            if let Some(flow) = flow.filter(|_| legs == PayeeLegInclusion::Exclude) {
                 let line = self.excluded.entry(key).or_default();
                 line.posted_count += u64::from(flow.posted.count);
                 line.posted.add(Amount::new(flow.posted.amount));

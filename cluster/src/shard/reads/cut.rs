@@ -11,11 +11,11 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// How long a read waits for the first log entry after its cut.
-const CUT_TIMEOUT: Duration = Duration::from_mins(1);
+const CUT_LOG_ENTRY_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl ShardReader<'_> {
     /// Waits until the replica has applied exactly the entries of a cut, and reads its state then.
-    pub(super) async fn read_at_cut(
+    pub(super) async fn read_at_consistent_cut(
         &self,
         request: CutRequest,
         content: CutContent,
@@ -30,7 +30,8 @@ impl ShardReader<'_> {
             }
         });
         self.proposer.group().read_local(move |machine| machine.read_at_log_time(log_time, read)).await?;
-        let part = tokio::time::timeout(CUT_TIMEOUT, receiver).await.ok().and_then(Result::ok).flatten();
+        let part =
+            tokio::time::timeout(CUT_LOG_ENTRY_TIMEOUT, receiver).await.ok().and_then(Result::ok).flatten();
         Ok(encode_protobuf(
             &part.unwrap_or_else(|| ShardStateAtCut { is_missed: true, ..ShardStateAtCut::default() }),
         ))

@@ -1,5 +1,5 @@
 //! Queries about the ids of loans, receivables and credit decisions. Each returns an
-//! [`IdListing`](crate::shard::id_entries::IdListing).
+//! [`IdQueryResponse`](crate::shard::id_entries::IdQueryResponse).
 
 use super::ShardReader;
 use crate::error::ServeError;
@@ -27,20 +27,20 @@ impl ShardReader<'_> {
                 }
             };
             let entries = queries.into_iter().zip(are_announced).map(presence);
-            books.serves_queries(&[]).then(|| books.build_id_listing(entries.collect()))
+            books.serves_queries(&[]).then(|| books.build_id_query_response(entries.collect()))
         });
         Ok(listing.await?.ok_or(ServeError::Busy)?.encode())
     }
 
     /// Returns a page of the objects that may lack a forwarding record.
-    pub(super) async fn read_unrecorded_ids_page(&self, page: u64) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_id_backfill_page(&self, page: u64) -> Result<Bytes, ServeError> {
         // A command that was checked before the upgrade could create its objects after the scan.
-        let has_earlier_commands = self.proposer.announced_ids().has_unrecorded_commands();
+        let has_earlier_commands = self.proposer.announced_ids().has_pre_upgrade_commands();
         let page = usize::try_from(page).unwrap_or(usize::MAX);
         let listing = self.read_state(move |machine| {
             let books = machine.books();
             if books.id_records().stage() != BackfillStage::Pending {
-                return Some(books.build_id_listing(Vec::new()));
+                return Some(books.build_id_query_response(Vec::new()));
             }
             let is_splitting = books.slot_ownership().is_some_and(|ownership| ownership.leaving.is_some());
             (!has_earlier_commands && !is_splitting).then(|| books.list_served_object_ids(page))

@@ -35,7 +35,7 @@ impl ShardReader<'_> {
             self.read_internal_statement_part(request).await?
         } else {
             let page = self.run_history_query(move |past| statement::statement(past, &request)).await?;
-            self.check_still_served(account).await?;
+            self.check_account_still_served(account).await?;
             page
         };
         let shard = self.proposer.group().id().0;

@@ -89,12 +89,12 @@ impl ShardReader<'_> {
         };
         let sums = self.run_history_query(sums).await?;
         if let Some(customer) = customer {
-            self.check_still_served(customer).await?;
+            self.check_account_still_served(customer).await?;
         }
         Ok(encode_protobuf(&search::turnovers_message(&sums)))
     }
 
-    pub(super) async fn read_export_part(
+    pub(super) async fn read_shard_export_page(
         &self,
         message: wire::ExportPartRequest,
     ) -> Result<Bytes, ServeError> {
@@ -119,7 +119,7 @@ impl ShardReader<'_> {
         let links = to.map(|to| (self.proposer.archive_paths(Path::new(&to)), to));
         let moved = self.run_history_query(move |past| {
             if let Some((Some((current_path, new_path)), to)) = &links
-                && let Err(error) = redirect_archive(current_path, new_path, Path::new(to))
+                && let Err(error) = change_archive_location(current_path, new_path, Path::new(to))
             {
                 return Ok(wire::MemberArchived {
                     fault: error.to_string(),
@@ -148,7 +148,7 @@ impl ShardReader<'_> {
 
 /// The reason why a shard's archive cannot move to another location.
 #[derive(Debug, Error)]
-enum ArchiveRedirectError {
+enum ArchiveLocationError {
     #[error("{url}: {source}")]
     Url { url: PathBuf, source: io::Error },
     #[error("the old history of this replica is in a bucket: omit --to")]
@@ -160,22 +160,26 @@ enum ArchiveRedirectError {
 }
 
 /// Makes a shard's archive continue at `new_path`, which is below the directory or URL `base`.
-fn redirect_archive(current_path: &Path, new_path: &Path, base: &Path) -> Result<(), ArchiveRedirectError> {
+fn change_archive_location(
+    current_path: &Path,
+    new_path: &Path,
+    base: &Path,
+) -> Result<(), ArchiveLocationError> {
     if fen_objects::is_url(base) {
         return fen_objects::set_history_url(current_path, new_path)
-            .map_err(|source| ArchiveRedirectError::Url { url: base.to_owned(), source });
+            .map_err(|source| ArchiveLocationError::Url { url: base.to_owned(), source });
     }
     if fen_objects::has_history_url(current_path) {
-        return Err(ArchiveRedirectError::InBucket);
+        return Err(ArchiveLocationError::InBucket);
     }
-    fen_objects::check_mount(base).map_err(ArchiveRedirectError::Mount)?;
-    relocate_archive(current_path, new_path, base)
-        .map_err(|source| ArchiveRedirectError::Directory { directory: base.to_owned(), source })
+    fen_objects::reject_mounted_bucket(base).map_err(ArchiveLocationError::Mount)?;
+    move_archive_and_symlink(current_path, new_path, base)
+        .map_err(|source| ArchiveLocationError::Directory { directory: base.to_owned(), source })
 }
 
 /// Replaces an archive directory with a symbolic link to another location. Its contents are copied over and
 /// stay readable except for a brief window.
-fn relocate_archive(current_path: &Path, new_path: &Path, base_dir: &Path) -> io::Result<()> {
+fn move_archive_and_symlink(current_path: &Path, new_path: &Path, base_dir: &Path) -> io::Result<()> {
     if !base_dir.is_dir() {
         return Err(io::Error::new(io::ErrorKind::NotFound, "no such directory on this node"));
     }

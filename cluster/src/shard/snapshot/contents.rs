@@ -25,14 +25,14 @@ pub(crate) struct SnapshotContents {
     /// The checkpoint's header, including its log position and membership.
     pub(crate) header: Bytes,
     /// The segments of the sealed journal, in order.
-    pub(crate) segments: Vec<SegmentPart>,
+    pub(crate) segments: Vec<SnapshotSegmentEntry>,
     /// The checkpoint's pages.
-    pub(crate) pages: Vec<PagePart>,
+    pub(crate) pages: Vec<SnapshotPageEntry>,
 }
 
 /// A segment of the journal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct SegmentPart {
+pub(crate) struct SnapshotSegmentEntry {
     /// The zero-based segment number.
     pub(crate) number: u32,
     /// The hash of the entire segment.
@@ -41,7 +41,7 @@ pub(crate) struct SegmentPart {
     pub(crate) size: u64,
 }
 
-impl SegmentPart {
+impl SnapshotSegmentEntry {
     /// Returns the segment as a snapshot part.
     pub(crate) fn build_snapshot_part(&self) -> SnapshotPart {
         let mut hash = [0; 16];
@@ -52,7 +52,7 @@ impl SegmentPart {
 
 /// A page of the checkpoint.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct PagePart {
+pub(crate) struct SnapshotPageEntry {
     /// The page's table and number.
     pub(crate) id: PageId,
     /// The first half of its SHA-256.
@@ -91,12 +91,12 @@ impl SnapshotContents {
     /// Returns the parts that follow the contents list in a snapshot: the pages, then the segments.
     pub(crate) fn parts(&self) -> impl Iterator<Item = SnapshotPart> {
         let pages = self.pages.iter().map(|page| SnapshotPart { hash: page.hash, bytes: PAGE_BYTES as u64 });
-        pages.chain(self.segments.iter().map(SegmentPart::build_snapshot_part))
+        pages.chain(self.segments.iter().map(SnapshotSegmentEntry::build_snapshot_part))
     }
 
     /// Returns the segment that contains this offset into the concatenated segments, and the offset within
     /// it.
-    pub(super) fn segment_at_offset(&self, mut offset: u64) -> io::Result<(&SegmentPart, u64)> {
+    pub(super) fn segment_at_offset(&self, mut offset: u64) -> io::Result<(&SnapshotSegmentEntry, u64)> {
         for segment in &self.segments {
             if offset < segment.size {
                 return Ok((segment, offset));
@@ -151,7 +151,7 @@ impl SnapshotContents {
             part.copy_to_slice(&mut hash);
             let number = part.get_u32_le();
             part.advance(4);
-            SegmentPart { number, hash: SegmentHash::new(hash), size: part.get_u64_le() }
+            SnapshotSegmentEntry { number, hash: SegmentHash::new(hash), size: part.get_u64_le() }
         };
         let page = |mut part: Bytes| {
             let table = part.get_u16_le();
@@ -159,7 +159,7 @@ impl SnapshotContents {
             let id = PageId { table, page: part.get_u32_le() };
             let mut hash = [0; 16];
             part.copy_to_slice(&mut hash);
-            PagePart { id, hash }
+            SnapshotPageEntry { id, hash }
         };
         let segments = (0..segments).map(|_| segment(bytes.split_to(SEGMENT_ENTRY_BYTES))).collect();
         let pages = (0..pages).map(|_| page(bytes.split_to(PAGE_ID_BYTES))).collect();
@@ -175,8 +175,8 @@ mod tests {
     fn contents_round_trip_and_wrong_lengths_are_rejected() {
         let contents = SnapshotContents {
             header: Bytes::from_static(b"head"),
-            segments: vec![SegmentPart { number: 0, hash: SegmentHash::compute(b"a"), size: 7 }],
-            pages: vec![PagePart { id: PageId { table: 256, page: 9 }, hash: [3; 16] }; 2],
+            segments: vec![SnapshotSegmentEntry { number: 0, hash: SegmentHash::compute(b"a"), size: 7 }],
+            pages: vec![SnapshotPageEntry { id: PageId { table: 256, page: 9 }, hash: [3; 16] }; 2],
         };
         let bytes = contents.encode();
         assert_eq!(SnapshotContents::decode(bytes.clone()), Some(contents.clone()));

@@ -10,12 +10,12 @@ use fen_book::{AccountSlot, Amount};
 /// The positions (`AccountSlot`) of a shard's clearing accounts in its account table. Accounts are only appended to
 /// that table, so each position is scanned only once.
 #[derive(Default)]
-pub(crate) struct ClearingAccountSlots {
+pub(crate) struct ClearingAccountIndex {
     scanned: u32,
     slots: Vec<AccountSlot>,
 }
 
-impl ClearingAccountSlots {
+impl ClearingAccountIndex {
     /// Scans the accounts opened since the last call.
     pub(crate) fn update(&mut self, books: &ShardLedger) {
         let accounts = books.shard().book().accounts();

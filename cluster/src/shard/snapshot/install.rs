@@ -3,12 +3,12 @@
 use crate::shard;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::snapshot::{
-    CONTENTS_PREFIX_BYTES, PagePart, SegmentPart, SnapshotContents, parse_contents_length,
+    CONTENTS_PREFIX_BYTES, SnapshotContents, SnapshotPageEntry, SnapshotSegmentEntry, parse_contents_length,
 };
 use bytes::Bytes;
 use fen_book::snapshot::Table;
 use fen_ledger::checkpoint;
-use fen_raft::{SnapshotMark, SnapshotPart, StateSnapshotContent};
+use fen_raft::{SnapshotMetadata, SnapshotPart, StateSnapshotContent};
 use fen_store::checkpoint::{CheckpointError, PAGE_BYTES, PageId};
 use fen_store::journal::{Journal, JournalError};
 use std::io;
@@ -54,7 +54,7 @@ pub(crate) fn decode_snapshot_contents(bytes: Bytes) -> io::Result<SnapshotConte
 /// Turns a snapshot of one shard into the start of another shard's log.
 pub(crate) trait SnapshotRewrite {
     /// Returns the log position and membership that replace the snapshot's.
-    fn mark(&self) -> &SnapshotMark;
+    fn mark(&self) -> &SnapshotMetadata;
     /// Modifies a page of the snapshot in place, or rejects the snapshot. `header` is the snapshot's checkpoint header.
     fn rewrite(&self, id: PageId, page: &mut [u8], header: &[u8]) -> io::Result<()>;
 }
@@ -87,7 +87,7 @@ pub(crate) fn unpack_snapshot(
         content.read(offset + (index * PAGE_BYTES) as u64, &mut page)?;
         checkpoint::select_page_format(&mut draft, &page);
     }
-    for PagePart { id, hash } in &contents.pages {
+    for SnapshotPageEntry { id, hash } in &contents.pages {
         content.read(offset, &mut page)?;
         if SnapshotPart::from_content(&page).hash != *hash {
             return Err(invalid_snapshot_error("page does not match its hash"));
@@ -99,7 +99,7 @@ pub(crate) fn unpack_snapshot(
         draft.put_page(*id, &page).map_err(from_checkpoint_error)?;
         offset += PAGE_BYTES as u64;
     }
-    for SegmentPart { number, hash, size } in &contents.segments {
+    for SnapshotSegmentEntry { number, hash, size } in &contents.segments {
         if journal.segment_hash(*number) != Some(*hash) {
             if *size > SEGMENT_BYTES_MAX {
                 return Err(invalid_snapshot_error("segment exceeds the size limit"));

@@ -42,7 +42,7 @@ struct CrossShardPause {
 }
 
 /// The most recent snapshot.
-struct TakenSnapshot {
+struct LatestSnapshot {
     snapshot: u64,
     stage: watch::Receiver<CheckpointStage>,
     accessed_at: Instant,
@@ -53,7 +53,7 @@ struct SnapshotLeaderState {
     pause: Option<CrossShardPause>,
     /// The snapshot whose pause ended last. Late requests for it are rejected.
     last_resumed: u64,
-    retained: Option<TakenSnapshot>,
+    retained: Option<LatestSnapshot>,
 }
 
 /// Takes snapshots of one shard. Cheap to clone.
@@ -181,7 +181,7 @@ impl SnapshotLeader {
         if state.pause.as_ref().is_none_or(|pause| pause.snapshot != snapshot) {
             return Err(superseded_error());
         }
-        state.retained = Some(TakenSnapshot { snapshot, stage, accessed_at: Instant::now() });
+        state.retained = Some(LatestSnapshot { snapshot, stage, accessed_at: Instant::now() });
         tokio::spawn(expire_when_idle(Arc::downgrade(&self.state), snapshot));
         Ok(())
     }

@@ -28,7 +28,7 @@ pub const DECODERS: &[FuzzTarget] = &[
     FuzzTarget { name: "settings", decode: decode_toml_settings, seeds: seeds::toml_settings_seeds },
     FuzzTarget { name: "command", decode: decode_log_command, seeds: seeds::log_command_seeds },
     FuzzTarget { name: "entry_batch", decode: entry_batch, seeds: seeds::entry_batch },
-    FuzzTarget { name: "ask", decode: decode_peer_query, seeds: seeds::peer_request },
+    FuzzTarget { name: "ask", decode: decode_peer_query, seeds: seeds::peer_request_seeds },
     FuzzTarget { name: "peer", decode: fen_raft::decode_as_every_message, seeds: seeds::log_command_seeds },
     FuzzTarget { name: "frame", decode: decode_frames, seeds: seeds::frame_seeds },
     FuzzTarget { name: "call", decode: decode_grpc_messages, seeds: seeds::grpc_message_seeds },
@@ -95,23 +95,23 @@ fn decode_frames(bytes: &[u8]) {
 
 /// Decodes gRPC messages and converts them to domain types.
 fn decode_grpc_messages(bytes: &[u8]) {
-    fn as_message<M: Message + Default, T>(bytes: &[u8], read: fn(&M) -> Result<T, String>) {
+    fn decode_as_protobuf_message<M: Message + Default, T>(bytes: &[u8], read: fn(&M) -> Result<T, String>) {
         if let Ok(message) = M::decode(bytes) {
             drop(read(&message));
         }
     }
-    as_message(bytes, records::account);
-    as_message(bytes, records::transfer);
-    as_message(bytes, records::account_filter);
-    as_message(bytes, records::query_filter);
-    as_message(bytes, records::opening);
-    as_message(bytes, records::chain_end);
-    as_message(bytes, records::position);
-    as_message(bytes, feed::feed_request);
-    as_message(bytes, feed::change);
-    as_message(bytes, search::transfer_search);
-    as_message(bytes, search::account_search);
-    as_message(bytes, search::read_turnover_request);
+    decode_as_protobuf_message(bytes, records::account);
+    decode_as_protobuf_message(bytes, records::transfer);
+    decode_as_protobuf_message(bytes, records::account_filter);
+    decode_as_protobuf_message(bytes, records::query_filter);
+    decode_as_protobuf_message(bytes, records::opening);
+    decode_as_protobuf_message(bytes, records::chain_end);
+    decode_as_protobuf_message(bytes, records::position);
+    decode_as_protobuf_message(bytes, feed::feed_request);
+    decode_as_protobuf_message(bytes, feed::change);
+    decode_as_protobuf_message(bytes, search::transfer_search);
+    decode_as_protobuf_message(bytes, search::account_search);
+    decode_as_protobuf_message(bytes, search::read_turnover_request);
     drop(wire::InitRequest::decode(bytes));
     drop(records::unpack_transfers(bytes));
     drop(records::unpack_results(bytes));

@@ -11,7 +11,7 @@ use std::panic::catch_unwind;
 use std::time::{Duration, Instant};
 
 /// Maximum size of a mutated input.
-const BYTES_MAX: usize = 1 << 20;
+const MUTATED_INPUT_BYTES_MAX: usize = 1 << 20;
 /// Boundary values that commonly expose bugs in lengths and offsets.
 const BOUNDARY_VALUES: [u64; 8] = [0, 1, 0x7f, 0xff, 0xffff, 0x7fff_ffff, 0xffff_ffff, u64::MAX];
 
@@ -48,7 +48,7 @@ pub fn fuzz_decoder(decoder: &FuzzTarget, seed: u64, until: StopCondition) -> Fu
             return result;
         }
         let unmutated = usize::try_from(result.tries).ok().and_then(|index| corpus.get(index));
-        let input = unmutated.cloned().unwrap_or_else(|| mutated_input(&corpus, &mut rng));
+        let input = unmutated.cloned().unwrap_or_else(|| random_mutated_corpus_input(&corpus, &mut rng));
         result.tries += 1;
         result.bytes += input.len() as u64;
         if let Err(panic) = catch_unwind(|| (decoder.decode)(&input)) {
@@ -64,12 +64,12 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
 }
 
 /// Returns a random seed input with a few mutations applied.
-fn mutated_input(corpus: &[Vec<u8>], rng: &mut Rng) -> Vec<u8> {
+fn random_mutated_corpus_input(corpus: &[Vec<u8>], rng: &mut Rng) -> Vec<u8> {
     let mut input = corpus[rng.usize(..corpus.len())].clone();
     for _mutation in 0..rng.usize(1..=4) {
         mutate_input(&mut input, &corpus[rng.usize(..corpus.len())], rng);
     }
-    input.truncate(BYTES_MAX);
+    input.truncate(MUTATED_INPUT_BYTES_MAX);
     input
 }
 

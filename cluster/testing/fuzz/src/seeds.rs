@@ -21,7 +21,7 @@ pub(crate) const DATA_DIRECTORY: &str = "books";
 pub(crate) const LOG_FILE: &str = "00000000000000000001.wal";
 pub(crate) const MANIFEST_FILE: &str = "MANIFEST-00000000000000000001";
 
-const SEED_EXPECTATION: &str = "Fen can read its own output";
+const SEED_EXPECT_MESSAGE: &str = "Fen can read its own output";
 
 fn seeds_from_texts(texts: &[&str]) -> Vec<Vec<u8>> {
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()
@@ -114,7 +114,7 @@ pub(crate) fn payment_file_seeds() -> Vec<Vec<u8>> {
 
 pub(crate) fn payment_file_rules_seeds() -> Vec<Vec<u8>> {
     let example = include_str!("../../../../ops/examples/batch.toml");
-    assert!(PaymentFileRules::parse(example).is_ok(), "{SEED_EXPECTATION}");
+    assert!(PaymentFileRules::parse(example).is_ok(), "{SEED_EXPECT_MESSAGE}");
     seeds_from_texts(&[example])
 }
 
@@ -124,13 +124,14 @@ pub(crate) fn log_options() -> WalOptions {
 
 /// Reads the contents of a file.
 fn read_file(disk: &MemoryDisk, name: &str) -> Vec<u8> {
-    let file = disk.open(&Path::new(DATA_DIRECTORY).join(name)).expect(SEED_EXPECTATION);
-    let mut bytes = vec![0; usize::try_from(file.size().expect(SEED_EXPECTATION)).expect(SEED_EXPECTATION)];
-    file.read_at(&mut bytes, 0).expect(SEED_EXPECTATION);
+    let file = disk.open(&Path::new(DATA_DIRECTORY).join(name)).expect(SEED_EXPECT_MESSAGE);
+    let mut bytes =
+        vec![0; usize::try_from(file.size().expect(SEED_EXPECT_MESSAGE)).expect(SEED_EXPECT_MESSAGE)];
+    file.read_at(&mut bytes, 0).expect(SEED_EXPECT_MESSAGE);
     bytes
 }
 
-pub(crate) fn peer_request() -> Vec<Vec<u8>> {
+pub(crate) fn peer_request_seeds() -> Vec<Vec<u8>> {
     let ids = wire::Ids { ids: vec![wire::Uint128 { high: 1, low: 2 }] };
     let voters = MembershipRequest::SetVoters(wire::NodeIds { ids: vec![1, 2, 3] });
     let requests = [
@@ -146,22 +147,22 @@ pub(crate) fn wal_seeds() -> Vec<Vec<u8>> {
     let disk = Arc::new(MemoryDisk::new());
     let dir = Path::new(DATA_DIRECTORY);
     let opened = Wal::open(disk.clone(), dir, &log_options(), SegmentNumber::FIRST, &mut |_, _| Ok(()));
-    let (mut log, _recovery) = opened.expect(SEED_EXPECTATION);
+    let (mut log, _recovery) = opened.expect(SEED_EXPECT_MESSAGE);
     for (index, body) in (1..).zip(log_command_seeds()) {
         let (group, index) = (GroupId::new(1), LogIndex::new(index));
         log.append(&WalEntry { group, index, term: 1, kind: 1, timestamp: Timestamp::new(1), body: &body })
-            .expect(SEED_EXPECTATION);
-        log.commit().expect(SEED_EXPECTATION);
+            .expect(SEED_EXPECT_MESSAGE);
+        log.commit().expect(SEED_EXPECT_MESSAGE);
     }
     vec![read_file(&disk, LOG_FILE)]
 }
 
 pub(crate) fn checkpoint_seeds() -> Vec<Vec<u8>> {
     let disk = Arc::new(MemoryDisk::new());
-    let mut store = PageStore::open(disk.clone(), Path::new(DATA_DIRECTORY)).expect(SEED_EXPECTATION);
+    let mut store = PageStore::open(disk.clone(), Path::new(DATA_DIRECTORY)).expect(SEED_EXPECT_MESSAGE);
     let page = vec![7; PAGE_BYTES];
     let pages = (0..3).map(|number| (PageId { table: 1, page: number }, &page[..]));
-    store.write_checkpoint(pages, b"a header").expect(SEED_EXPECTATION);
+    store.write_checkpoint(pages, b"a header").expect(SEED_EXPECT_MESSAGE);
     vec![read_file(&disk, MANIFEST_FILE)]
 }
 
@@ -189,7 +190,7 @@ pub(crate) fn segment_seeds() -> Vec<Vec<u8>> {
 }
 
 pub(crate) fn sample_signing_key() -> SigningKey {
-    SigningKey::from_seed("fen.example/books", [7; 32]).expect(SEED_EXPECTATION)
+    SigningKey::from_seed("fen.example/books", [7; 32]).expect(SEED_EXPECT_MESSAGE)
 }
 
 pub(crate) fn proof_seeds() -> Vec<Vec<u8>> {

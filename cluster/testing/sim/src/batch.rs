@@ -1,6 +1,6 @@
 //! Runs a batch of seeds, each in its own process, and summarises the results.
 
-use crate::marks::EXPECTED_COVERAGE_MARKS;
+use crate::marks::EXPECTED_COVERAGE_POINTS;
 use crate::plan::RunPlan;
 use crate::run::RunOutcome;
 use std::collections::BTreeMap;
@@ -67,7 +67,7 @@ pub enum SeedBudget {
 
 /// The selection of seeds to run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum SeedKind {
+pub enum SeedFilter {
     /// All seeds.
     Any,
     /// Seeds in which a node restarts from an older image of its disk.
@@ -78,7 +78,7 @@ pub enum SeedKind {
     Recovery,
 }
 
-impl SeedKind {
+impl SeedFilter {
     fn includes_seed(self, seed: u64) -> bool {
         self != Self::OldDisks || RunPlan::generate(seed).restores_disk_image()
     }
@@ -86,7 +86,7 @@ impl SeedKind {
 
 /// Runs the seeds and prints the summary. The first seed is run again at the end to check that it is
 /// deterministic.
-pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -> ExitCode {
+pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedFilter) -> ExitCode {
     let seed_from_clock =
         || SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_secs() * 1_000);
     let start_seed = from.unwrap_or_else(seed_from_clock);
@@ -99,14 +99,14 @@ pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -
         SeedBudget::Within(time) => *seed == first || started.elapsed() < time,
     };
     let (regression_seeds, arguments): (_, &[&str]) = match kind {
-        SeedKind::Any | SeedKind::OldDisks => (parse_seeds(REGRESSION_SEEDS), &[]),
-        SeedKind::Sites => (parse_seeds(SITE_REGRESSION_SEEDS), &["--sites"]),
-        SeedKind::Recovery => (parse_seeds(RECOVERY_REGRESSION_SEEDS), &["--recovery"]),
+        SeedFilter::Any | SeedFilter::OldDisks => (parse_seeds(REGRESSION_SEEDS), &[]),
+        SeedFilter::Sites => (parse_seeds(SITE_REGRESSION_SEEDS), &["--sites"]),
+        SeedFilter::Recovery => (parse_seeds(RECOVERY_REGRESSION_SEEDS), &["--recovery"]),
     };
     let new_seeds = (first..).filter(|seed| kind.includes_seed(*seed)).zip(0..count).map(|(seed, _)| seed);
     let (mut totals, mut first_hash) = (SeedTotals::default(), None);
     let all = regression_seeds.chain(new_seeds.take_while(is_in_time)).chain([first]);
-    run_each(all, jobs, arguments, |seed, outcome| {
+    run_seeds_in_subprocesses(all, jobs, arguments, |seed, outcome| {
         let failure = match outcome {
             Ok(outcome) if seed == first && first_hash.is_some_and(|hash| hash != outcome.hash) => {
                 Some("non-deterministic: the second run had a different hash".to_owned())
@@ -154,7 +154,7 @@ fn save_trace(seed: u64, arguments: &[&str]) -> std::io::Result<PathBuf> {
 /// Runs seeds from 0 and returns how many completed up to the first oracle failure, and that failure.
 pub fn first_failure(seeds: u64, jobs: usize, arguments: &[&str]) -> Option<(u64, String)> {
     let (mut completed, mut found) = (0, None);
-    run_each(0..seeds, jobs, arguments, |_seed, outcome| {
+    run_seeds_in_subprocesses(0..seeds, jobs, arguments, |_seed, outcome| {
         completed += 1;
         let failure = outcome.map_or_else(Some, |outcome| outcome.failure);
         found = failure.map(|failure| (completed, failure));
@@ -164,7 +164,7 @@ pub fn first_failure(seeds: u64, jobs: usize, arguments: &[&str]) -> Option<(u64
 }
 
 /// Runs each seed in its own process, `jobs` at a time, until all have run or `on_result` returns `false`.
-fn run_each(
+fn run_seeds_in_subprocesses(
     seeds: impl Iterator<Item = u64>,
     jobs: usize,
     arguments: &[&str],
@@ -233,7 +233,7 @@ fn print_summary(totals: &SeedTotals, wall_time: Duration) {
     totals.faults.iter().for_each(|(kind, count)| println!("{count:>9}  {kind}"));
     println!("coverage marks:");
     totals.marks.iter().for_each(|(name, count)| println!("{count:>9}  {name}"));
-    for name in EXPECTED_COVERAGE_MARKS.iter().filter(|name| !totals.marks.contains_key(**name)) {
+    for name in EXPECTED_COVERAGE_POINTS.iter().filter(|name| !totals.marks.contains_key(**name)) {
         println!("    never  {name}");
     }
     println!("failed: {}", totals.failed.len());

@@ -6,10 +6,10 @@ pub mod officers;
 pub mod payroll;
 pub mod trader;
 
-use crate::clients::lender::{DateReading, SubmittedLoanEvent};
-use crate::clients::officers::BarredPeriod;
+use crate::clients::lender::{ObservedBusinessDate, SubmittedLoanEvent};
+use crate::clients::officers::RoleRevocationPeriod;
 use crate::clients::payroll::CompletedFile;
-use crate::clients::trader::TradeHistory;
+use crate::clients::trader::TradeFinanceHistory;
 use crate::rng::Rng;
 use crate::sim_cluster::ClientEndpoint;
 use crate::trace::RunTrace;
@@ -52,7 +52,7 @@ pub struct SubmittedTransfer {
 
 /// An observed account balance.
 #[derive(Clone, Debug)]
-pub struct BalanceReading {
+pub struct ObservedBalance {
     /// The account that was read.
     pub account: AccountId,
     /// The request time.
@@ -69,17 +69,17 @@ pub struct ClientHistory {
     /// All transfers, in request order.
     pub transfers: Vec<SubmittedTransfer>,
     /// All balance reads.
-    pub readings: Vec<BalanceReading>,
+    pub readings: Vec<ObservedBalance>,
     /// All loan events, in request order.
     pub loans: Vec<SubmittedLoanEvent>,
     /// All observations of the business date.
-    pub dates: Vec<DateReading>,
+    pub dates: Vec<ObservedBusinessDate>,
     /// Completed payment files.
     pub files: Vec<CompletedFile>,
     /// Periods during which a payer had no role that permits payments.
-    pub barred: Vec<BarredPeriod>,
+    pub barred: Vec<RoleRevocationPeriod>,
     /// Receivables and payments between firms.
-    pub trade: TradeHistory,
+    pub trade: TradeFinanceHistory,
 }
 
 /// State shared by all clients.
@@ -136,7 +136,7 @@ impl ClientContext {
                 continue;
             };
             let posted = (records::wide(account.debits_posted), records::wide(account.credits_posted));
-            history.readings.push(BalanceReading { account: *id, requested_ms, responded_ms, posted });
+            history.readings.push(ObservedBalance { account: *id, requested_ms, responded_ms, posted });
         }
     }
 }
@@ -164,7 +164,7 @@ pub struct SimClient {
     /// The client's principal, if grants are enforced.
     pub principal: Option<Principal>,
     /// Whether permission errors are returned instead of being retried until access is granted.
-    reports_denials: bool,
+    no_retry_on_denial: bool,
     last_id: u64,
     pending_transfers: Vec<Transfer>,
 }
@@ -173,8 +173,16 @@ impl SimClient {
     /// Creates a client with an empty history.
     pub fn new(seed: u64, number: u64, context: ClientContext) -> Self {
         let rng = Rng::new(seed ^ number, "client");
-        let (principal, reports_denials) = (None, false);
-        Self { number, rng, context, principal, reports_denials, last_id: 0, pending_transfers: Vec::new() }
+        let (principal, no_retry_on_denial) = (None, false);
+        Self {
+            number,
+            rng,
+            context,
+            principal,
+            no_retry_on_denial,
+            last_id: 0,
+            pending_transfers: Vec::new(),
+        }
     }
 
     /// Sets the client's principal.
@@ -185,8 +193,8 @@ impl SimClient {
 
     /// Makes the client return permission errors instead of retrying.
     #[must_use]
-    pub fn reports_denials(self) -> Self {
-        Self { reports_denials: true, ..self }
+    pub fn no_retry_on_denial(self) -> Self {
+        Self { no_retry_on_denial: true, ..self }
     }
 
     /// Performs the given number of operations sequentially.
@@ -208,10 +216,10 @@ impl SimClient {
 
     fn random_transfer(&mut self) -> Transfer {
         let payer_shard = self.rng.random_index(self.context.accounts_by_shard.len());
-        let payer = self.random_account_on(payer_shard);
+        let payer = self.random_account_on_shard(payer_shard);
         let random_shard = self.rng.random_index(self.context.accounts_by_shard.len());
         let index = if self.rng.chance(450_000) { random_shard } else { payer_shard };
-        let payee = self.random_account_on(index);
+        let payee = self.random_account_on_shard(index);
         // Sometimes use a nonexistent payee, so that the payee's shard rejects what the payer's shard has
         // reserved.
         let payee = if self.rng.chance(30_000) { AccountId::new(payee.get() + 1) } else { payee };
@@ -262,7 +270,7 @@ impl SimClient {
         }
     }
 
-    fn random_account_on(&mut self, shard: usize) -> AccountId {
+    fn random_account_on_shard(&mut self, shard: usize) -> AccountId {
         let account_count = self.context.accounts_by_shard[shard].len();
         self.context.accounts_by_shard[shard][self.rng.random_index(account_count)]
     }
@@ -464,7 +472,7 @@ impl SimClient {
             Ok(Err(status)) if matches!(status.code(), GrpcCode::InvalidArgument | GrpcCode::Internal) => {
                 Err(CallError::Rejected(status.message().to_owned()))
             }
-            Ok(Err(status)) if status.code() == GrpcCode::PermissionDenied && self.reports_denials => {
+            Ok(Err(status)) if status.code() == GrpcCode::PermissionDenied && self.no_retry_on_denial => {
                 Err(CallError::Rejected(status.message().to_owned()))
             }
             Ok(Err(status)) => Err(CallError::Retryable(status.to_string())),

@@ -29,14 +29,14 @@ struct DiskSessionState {
     /// Number of writes to ledger files (not the log) until a write fault is injected. Negative if none is
     /// scheduled.
     writes_until_fault: AtomicI64,
-    bad_write: Mutex<BadWrite>,
+    bad_write: Mutex<SilentWriteFault>,
     ended: Notify,
     on_end: Box<dyn Fn() + Send + Sync>,
 }
 
 /// A fault injected into one write that the disk reports as successful.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum BadWrite {
+pub enum SilentWriteFault {
     /// The write is lost.
     #[default]
     Lost,
@@ -93,7 +93,7 @@ impl DiskSession {
     }
 
     /// Schedules a silent fault in one of the next writes to ledger files.
-    pub fn inject_bad_write(&self, writes: u64, kind: BadWrite) {
+    pub fn inject_silent_write_fault(&self, writes: u64, kind: SilentWriteFault) {
         *self.inner.bad_write.lock().unwrap_or_else(PoisonError::into_inner) = kind;
         self.inner.writes_until_fault.store(i64::try_from(writes).unwrap_or(i64::MAX), Ordering::SeqCst);
     }
@@ -121,7 +121,7 @@ impl DiskSession {
     }
 
     /// Returns the fault to inject into the current write to a ledger file, if any.
-    fn next_bad_write(&self, path: &Path) -> Option<BadWrite> {
+    fn next_silent_write_fault(&self, path: &Path) -> Option<SilentWriteFault> {
         let inner = &*self.inner;
         if path.starts_with("log") || inner.writes_until_fault.load(Ordering::SeqCst) < 0 {
             return None;
@@ -129,9 +129,9 @@ impl DiskSession {
         (inner.writes_until_fault.fetch_sub(1, Ordering::SeqCst) == 0).then(|| {
             let kind = *inner.bad_write.lock().unwrap_or_else(PoisonError::into_inner);
             inner.trace.record_coverage(match kind {
-                BadWrite::Lost => "ledger write lost",
-                BadWrite::Misdirected => "ledger write misdirected",
-                BadWrite::BitFlip => "ledger write corrupted",
+                SilentWriteFault::Lost => "ledger write lost",
+                SilentWriteFault::Misdirected => "ledger write misdirected",
+                SilentWriteFault::BitFlip => "ledger write corrupted",
             });
             kind
         })
@@ -179,12 +179,12 @@ impl File for SessionFile {
     }
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
         self.session.inner.trace.mix_into_hash(offset << 32 | u64::from(crc32c::crc32c(buffer)));
-        self.session.run_disk_operation(|_| match self.session.next_bad_write(&self.path) {
+        self.session.run_disk_operation(|_| match self.session.next_silent_write_fault(&self.path) {
             None => self.file.write_at(buffer, offset),
             // The file still grows to its full length.
-            Some(BadWrite::Lost) => self.file.allocate(offset + buffer.len() as u64),
-            Some(BadWrite::Misdirected) => self.file.write_at(buffer, offset + BLOCK_BYTES),
-            Some(BadWrite::BitFlip) => {
+            Some(SilentWriteFault::Lost) => self.file.allocate(offset + buffer.len() as u64),
+            Some(SilentWriteFault::Misdirected) => self.file.write_at(buffer, offset + BLOCK_BYTES),
+            Some(SilentWriteFault::BitFlip) => {
                 let mut corrupted = buffer.to_vec();
                 if let Some(byte) = corrupted.get_mut(buffer.len() / 2) {
                     *byte ^= 1;

@@ -13,11 +13,11 @@
 use std::ffi::{c_uint, c_void};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-static STATE: AtomicU64 = AtomicU64::new(0);
+static ENTROPY_RNG_STATE: AtomicU64 = AtomicU64::new(0);
 
 /// Makes all subsequent randomness a function of the seed.
 pub fn set_seed(seed: u64) {
-    STATE.store(seed, Ordering::SeqCst);
+    ENTROPY_RNG_STATE.store(seed, Ordering::SeqCst);
 }
 
 /// A deterministic replacement for the operating system's `getrandom`.
@@ -30,7 +30,7 @@ unsafe extern "C" fn getrandom(buffer: *mut c_void, length: usize, _flags: c_uin
     // call.
     let bytes = unsafe { std::slice::from_raw_parts_mut(buffer.cast::<u8>(), length) };
     for chunk in bytes.chunks_mut(8) {
-        let state = STATE.fetch_add(crate::rng::SPLITMIX_INCREMENT, Ordering::SeqCst);
+        let state = ENTROPY_RNG_STATE.fetch_add(crate::rng::SPLITMIX_INCREMENT, Ordering::SeqCst);
         chunk.copy_from_slice(&crate::rng::splitmix64(state).to_le_bytes()[..chunk.len()]);
     }
     isize::try_from(length).unwrap_or(isize::MAX)

@@ -9,7 +9,7 @@ use crate::sim_cluster::{SimCluster, node_peer_address};
 use crate::trace::RunTrace;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::wire::ledger_server::Ledger;
-use fen_api::{ERROR_CODE_KEY, ErrorCode, records, wire};
+use fen_api::{ERROR_CODE_METADATA_KEY, ErrorCode, records, wire};
 use fen_book::fault_injection::{inject_assertion_failure, inject_failure_on_arrival};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
@@ -30,8 +30,8 @@ const CLIENT_WAIT_MAX: Duration = Duration::from_mins(1);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 /// The ids that trigger failures: a payment, and a loan during end-of-day processing.
-const FAILING_PAYMENT_ID: u128 = 0xfa11_0010;
-const FAILING_LOAN_ID: u128 = 0xfa11_0011;
+const PANICKING_PAYMENT_ID: u128 = 0xfa11_0010;
+const PANICKING_LOAN_ID: u128 = 0xfa11_0011;
 /// The base id of the cross-shard payments, some of which fail on the payee's shard, and the number of
 /// payees.
 const CROSS_SHARD_BASE_ID: u128 = 0xfa11_1000;
@@ -95,7 +95,7 @@ impl TestCluster {
 
     async fn pay_expecting_success(&self, id: u128) -> Result<(), String> {
         match self.submit_payment(id, 2).await? {
-            status if is_paid(status) => Ok(()),
+            status if is_successful_payment_status(status) => Ok(()),
             other => Err(format!("payment {id} has status {other}")),
         }
     }
@@ -136,7 +136,7 @@ impl TestCluster {
                 verified.passed_over.iter().map(|skipped| skipped.op.as_str()).collect();
             // The sender may have retried on a second leader before the first entry was listed.
             skipped.dedup();
-            let faults = oracle::verify_errors(&verified);
+            let faults = oracle::verification_errors(&verified);
             if faults.is_empty() && verified.members.len() == replicas && skipped == expected_skipped {
                 return Ok(());
             }
@@ -152,7 +152,7 @@ impl TestCluster {
 }
 
 /// The status is `Exists` if a leader committed the payment but stopped before responding.
-fn is_paid(status: u16) -> bool {
+fn is_successful_payment_status(status: u16) -> bool {
     status == 0 || status == CreateTransferStatus::Exists.number()
 }
 
@@ -183,8 +183,8 @@ fn parse_business_date(text: &str) -> BusinessDate {
 }
 
 /// Checks that one payment fails without blocking concurrent payments.
-async fn check_failing_payment(cluster: &TestCluster) -> Result<(), String> {
-    inject_assertion_failure(FAILING_PAYMENT_ID);
+async fn check_payment_panic_is_isolated(cluster: &TestCluster) -> Result<(), String> {
+    inject_assertion_failure(PANICKING_PAYMENT_ID);
     let started = Instant::now();
     let others = async {
         for id in 1..=CONCURRENT_PAYMENT_COUNT {
@@ -193,7 +193,7 @@ async fn check_failing_payment(cluster: &TestCluster) -> Result<(), String> {
         Ok::<(), String>(())
     };
     let failing = cluster.try_call_with_retry(|gateway| {
-        let records = records::pack_transfers(&[sample_payment(FAILING_PAYMENT_ID, 2)]);
+        let records = records::pack_transfers(&[sample_payment(PANICKING_PAYMENT_ID, 2)]);
         let message = wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records };
         async move { Ledger::submit(&gateway, Request::new(message)).await }
     });
@@ -203,7 +203,10 @@ async fn check_failing_payment(cluster: &TestCluster) -> Result<(), String> {
         return Err("other payments waited for more than a minute".to_owned());
     }
     let is_invalid_request = |status: &Status| {
-        status.metadata().get(ERROR_CODE_KEY).is_some_and(|code| code == ErrorCode::InvalidRequest.name())
+        status
+            .metadata()
+            .get(ERROR_CODE_METADATA_KEY)
+            .is_some_and(|code| code == ErrorCode::InvalidRequest.name())
     };
     let rejection = match failed? {
         Err(status) if is_invalid_request(&status) => status,
@@ -222,7 +225,7 @@ async fn check_failing_payment(cluster: &TestCluster) -> Result<(), String> {
 }
 
 /// Checks that end-of-day processing completes for the other loan when one loan fails.
-async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
+async fn check_loan_panic_is_isolated(cluster: &TestCluster) -> Result<(), String> {
     let terms = SpecifiedTerms {
         rate: Percent::parse("12").map(Rate::annual),
         periods: Some(2),
@@ -244,10 +247,10 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
     cluster
         .submit_loans(&LoanCommand::Orders(vec![
             disbursement((1_001, 11)),
-            disbursement((1_002, FAILING_LOAN_ID)),
+            disbursement((1_002, PANICKING_LOAN_ID)),
         ]))
         .await?;
-    inject_assertion_failure(FAILING_LOAN_ID);
+    inject_assertion_failure(PANICKING_LOAN_ID);
     let started = Instant::now();
     let through = parse_business_date("2026-04-05");
     loop {
@@ -262,7 +265,7 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
     let verified = cluster
         .call_with_retry(|gateway| async move { gateway.verify(Request::new(wire::VerifyRequest {})).await });
     let skipped = verified.await?.passed_over;
-    let is_listed = skipped.iter().any(|skipped| skipped.set_aside == format!("loan {FAILING_LOAN_ID}"));
+    let is_listed = skipped.iter().any(|skipped| skipped.set_aside == format!("loan {PANICKING_LOAN_ID}"));
     if is_listed {
         Ok(())
     } else {
@@ -272,7 +275,7 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
 
 /// Checks that cross-shard payments that fail on the receiving shard are aborted, the payer is refunded, and
 /// other payments continue.
-async fn check_failing_cross_shard_payments(seed: u64) -> Result<(), String> {
+async fn check_cross_shard_panic_refunds(seed: u64) -> Result<(), String> {
     let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
     let mut simulated = SimCluster::build(seed, 3, 2, limits, RunTrace::start(false));
     simulated.bootstrap().await;
@@ -283,12 +286,12 @@ async fn check_failing_cross_shard_payments(seed: u64) -> Result<(), String> {
     for payee in 2..=PAYEE_COUNT + 1 {
         inject_failure_on_arrival(CROSS_SHARD_BASE_ID + payee);
         match cluster.submit_payment(CROSS_SHARD_BASE_ID + payee, payee).await? {
-            status if is_paid(status) => {}
+            status if is_successful_payment_status(status) => {}
             status if status == CreateTransferStatus::IdAlreadyFailed.number() => aborted += 1,
             other => return Err(format!("a payment to {payee} has status {other}")),
         }
         let next = cluster.submit_payment(CROSS_SHARD_BASE_ID + payee + 100, payee).await?;
-        if !is_paid(next) {
+        if !is_successful_payment_status(next) {
             return Err(format!("the next payment to {payee} has status {next}"));
         }
     }
@@ -305,7 +308,7 @@ async fn check_failing_cross_shard_payments(seed: u64) -> Result<(), String> {
         return Err(format!("the payer still has pending debits: {payer:?}"));
     }
     cluster.wait_until_consistent(6, &["payment_between_shards"]).await?;
-    oracle::check_clearing(&cluster.simulated).await;
+    oracle::check_clearing_sums_to_zero(&cluster.simulated).await;
     cluster.simulated.trace.summary().0.map_or(Ok(()), Err)
 }
 
@@ -316,7 +319,7 @@ async fn run_scenario(seed: u64) -> Result<(), String> {
     let mut cluster = TestCluster { simulated };
     let accounts = [1, 2].map(sample_account);
     cluster.submit_records(wire::RecordKind::Accounts, records::pack_accounts(&accounts)).await?;
-    check_failing_payment(&cluster).await.map_err(|reason| format!("failing payment: {reason}"))?;
+    check_payment_panic_is_isolated(&cluster).await.map_err(|reason| format!("failing payment: {reason}"))?;
 
     for index in 0..3 {
         cluster.simulated.stop(index, true).await;
@@ -347,8 +350,8 @@ async fn run_scenario(seed: u64) -> Result<(), String> {
     for id in CONCURRENT_PAYMENT_COUNT + 1..=2 * CONCURRENT_PAYMENT_COUNT {
         cluster.pay_expecting_success(id).await?;
     }
-    check_failing_loan(&cluster).await.map_err(|reason| format!("end of day: {reason}"))?;
-    check_failing_cross_shard_payments(seed).await.map_err(|reason| format!("cross-shard payments: {reason}"))
+    check_loan_panic_is_isolated(&cluster).await.map_err(|reason| format!("end of day: {reason}"))?;
+    check_cross_shard_panic_refunds(seed).await.map_err(|reason| format!("cross-shard payments: {reason}"))
 }
 
 /// Runs the scenario and reports whether it passed.

@@ -1,7 +1,7 @@
 //! Three nodes join a cluster of three under load. The balancer must spread replicas and leaders evenly, and no
 //! batch of payments may take a second.
 
-use crate::payments::{PaymentCluster, ShardPayer, run_scenario};
+use crate::payments::{PaymentCluster, SingleShardPaymentClient, run_scenario};
 use crate::rng::Rng;
 use crate::sim_cluster::{SimCluster, node_peer_address};
 use fen_api::wire;
@@ -21,7 +21,7 @@ const BATCH_TRANSFERS: u64 = 8;
 const BATCH_INTERVAL: Duration = Duration::from_millis(250);
 const CROSS_SHARD_PPM: u64 = 200_000;
 /// The longest that a batch may take.
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+const BATCH_LATENCY_MAX: Duration = Duration::from_secs(1);
 /// The time within which the cluster must be balanced.
 const REBALANCE_TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -35,7 +35,10 @@ fn is_balanced(cluster: &SimCluster) -> bool {
 }
 
 /// Pays until the flag is set, and returns the longest latency.
-async fn pay_until(mut payer: ShardPayer, is_done: Arc<AtomicBool>) -> Result<Duration, String> {
+async fn send_payments_until_stopped(
+    mut payer: SingleShardPaymentClient,
+    is_done: Arc<AtomicBool>,
+) -> Result<Duration, String> {
     let mut longest = Duration::ZERO;
     while !is_done.load(Ordering::Relaxed) {
         let started = Instant::now();
@@ -54,8 +57,13 @@ async fn run_growth_scenario(seed: u64) -> Result<(), String> {
     // The clients stay with their first node, which forwards their requests once it has lost the shard.
     for (shard, shard_index) in (1..=SHARD_COUNT).zip(0..) {
         let (gateway, accounts) = (cluster.leader_gateway(shard)?, cluster.accounts.clone());
-        let payer = ShardPayer { gateway, accounts, shard_index, rng: Rng::new(rng.next_u64(), "payer") };
-        clients.spawn(pay_until(payer, is_done.clone()));
+        let payer = SingleShardPaymentClient {
+            gateway,
+            accounts,
+            shard_index,
+            rng: Rng::new(rng.next_u64(), "payer"),
+        };
+        clients.spawn(send_payments_until_stopped(payer, is_done.clone()));
     }
     let (operator, simulated) = (cluster.leader_gateway(1)?, &mut cluster.simulated);
     for _node in 0..INITIAL_NODE_COUNT {
@@ -80,7 +88,7 @@ async fn run_growth_scenario(seed: u64) -> Result<(), String> {
     let latencies: Vec<Duration> = clients.join_all().await.into_iter().collect::<Result<_, _>>()?;
     let longest = latencies.into_iter().max().unwrap_or_default();
     println!("seed {seed}: balanced after {:?}; the slowest batch took {longest:?}", started.elapsed());
-    if longest < PAUSE_MAX { Ok(()) } else { Err("payments paused for a second or more".to_owned()) }
+    if longest < BATCH_LATENCY_MAX { Ok(()) } else { Err("payments paused for a second or more".to_owned()) }
 }
 
 /// Runs the scenario and reports whether it passed.

@@ -44,7 +44,7 @@ impl ApplyObserver for LogRecorder {
         }
     }
 
-    fn on_copy(&self, shard: u32, parent: u32, applied: u64) {
+    fn on_shard_copy(&self, shard: u32, parent: u32, applied: u64) {
         let mut copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner);
         if *copies.entry(shard).or_insert((parent, applied)) != (parent, applied) {
             self.trace.record_failure(&format!(

@@ -14,7 +14,7 @@
 //! ```
 
 use clap::Parser;
-use fen_sim::batch::{SeedBudget, SeedKind};
+use fen_sim::batch::{SeedBudget, SeedFilter};
 use fen_sim::{batch, entropy, failures, growth, marks, run, scale, scripts, sites};
 use std::process::ExitCode;
 use std::sync::PoisonError;
@@ -113,10 +113,10 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     };
     let kind = match (options.sites, options.old_disks) {
-        (true, _) => SeedKind::Sites,
-        (_, true) => SeedKind::OldDisks,
-        _ if options.recovery => SeedKind::Recovery,
-        _ => SeedKind::Any,
+        (true, _) => SeedFilter::Sites,
+        (_, true) => SeedFilter::OldDisks,
+        _ if options.recovery => SeedFilter::Recovery,
+        _ => SeedFilter::Any,
     };
     batch::run(budget, options.from, options.jobs, kind)
 }

@@ -9,7 +9,7 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
 
 /// Pairs of a node's log message and the name of its coverage mark in the summary.
-const LOG_MARKS: &[(&str, &str)] = &[
+const COVERAGE_POINTS_BY_LOG_MESSAGE: &[(&str, &str)] = &[
     ("shard moved away from this node", "replica removed from a node"),
     ("membership", "membership change step applied"),
     (
@@ -34,7 +34,7 @@ const LOG_MARKS: &[(&str, &str)] = &[
 ];
 
 /// The coverage marks that a large number of seeds should reach.
-pub const EXPECTED_COVERAGE_MARKS: &[&str] = &[
+pub const EXPECTED_COVERAGE_POINTS: &[&str] = &[
     "backup restored",
     "bit flipped in the ledger's files",
     "bit flipped in the log",
@@ -112,9 +112,9 @@ pub const EXPECTED_COVERAGE_MARKS: &[&str] = &[
     "replicas compared at the same log position",
 ];
 
-static MARK_COUNTS: Mutex<BTreeMap<&str, u64>> = Mutex::new(BTreeMap::new());
+static COVERAGE_POINT_COUNTS: Mutex<BTreeMap<&str, u64>> = Mutex::new(BTreeMap::new());
 
-struct MarkSubscriber;
+struct CoverageLogSubscriber;
 
 struct EventMessage(String);
 
@@ -128,15 +128,18 @@ impl Visit for EventMessage {
 
 /// Ignores spans: the Raft library opens them constantly, and tracking them would cost more than the
 /// simulated cluster itself.
-impl Subscriber for MarkSubscriber {
+impl Subscriber for CoverageLogSubscriber {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         metadata.is_event() && metadata.target().starts_with("fen")
     }
     fn event(&self, event: &Event<'_>) {
         let mut message = EventMessage(String::new());
         event.record(&mut message);
-        if let Some((_, mark)) = LOG_MARKS.iter().find(|(log_message, _)| *log_message == message.0) {
-            *MARK_COUNTS.lock().unwrap_or_else(PoisonError::into_inner).entry(mark).or_default() += 1;
+        if let Some((_, mark)) =
+            COVERAGE_POINTS_BY_LOG_MESSAGE.iter().find(|(log_message, _)| *log_message == message.0)
+        {
+            *COVERAGE_POINT_COUNTS.lock().unwrap_or_else(PoisonError::into_inner).entry(mark).or_default() +=
+                1;
         }
     }
     fn new_span(&self, _span: &Attributes<'_>) -> Id {
@@ -154,13 +157,13 @@ pub fn install_subscriber(is_verbose: bool) {
     if is_verbose {
         tracing_subscriber::fmt().without_time().with_writer(std::io::stderr).init();
     } else {
-        tracing::subscriber::set_global_default(MarkSubscriber)
+        tracing::subscriber::set_global_default(CoverageLogSubscriber)
             .expect("no other tracing subscriber is installed");
     }
 }
 
 /// Returns the count of each coverage mark logged in this process.
-pub fn logged_marks() -> BTreeMap<String, u64> {
-    let counts = MARK_COUNTS.lock().unwrap_or_else(PoisonError::into_inner);
+pub fn logged_coverage_counts() -> BTreeMap<String, u64> {
+    let counts = COVERAGE_POINT_COUNTS.lock().unwrap_or_else(PoisonError::into_inner);
     counts.iter().map(|(mark, count)| ((*mark).to_owned(), *count)).collect()
 }

@@ -27,7 +27,7 @@ pub mod trail;
 use crate::clients::trader::EUR;
 use crate::clients::{CNY_LEDGER, ClientHistory, POST_OR_VOID};
 use crate::oracle::responses::clearing_accounts;
-use crate::oracle::trail::TransferTrail;
+use crate::oracle::trail::ReconstructedHistory;
 use crate::sim_cluster::SimCluster;
 use crate::trace::RunTrace;
 use fen_api::{records, wire};
@@ -175,7 +175,7 @@ fn balance_amounts(account: &Account) -> [u128; 4] {
 pub async fn check_stored_transfers(
     sim_cluster: &SimCluster,
     history: &ClientHistory,
-    trail: &TransferTrail,
+    trail: &ReconstructedHistory,
 ) {
     let Some(endpoint) = (0..sim_cluster.hosts.len()).find_map(|index| sim_cluster.client_endpoint(index))
     else {
@@ -233,13 +233,13 @@ pub async fn check_stored_transfers(
 }
 
 /// Returns the errors found by `fen verify`: across replicas and shards, and in each replica's ledger.
-pub fn verify_errors(verified: &wire::VerifyReply) -> Vec<&String> {
+pub fn verification_errors(verified: &wire::VerifyReply) -> Vec<&String> {
     let replica_errors = verified.members.iter().flat_map(|member| &member.faults);
     verified.faults.iter().chain(replica_errors).collect()
 }
 
 /// Checks that the total in transit between shards is zero once the cluster is quiescent.
-pub async fn check_clearing(sim_cluster: &SimCluster) {
+pub async fn check_clearing_sums_to_zero(sim_cluster: &SimCluster) {
     let mut sums: BTreeMap<AccountId, [u128; 4]> = BTreeMap::new();
     for shard in 1..=sim_cluster.shards {
         let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.disk_corrupted);

@@ -88,7 +88,7 @@ async fn submit(gateway: &Gateway, kind: wire::RecordKind, records: Bytes) -> Re
 }
 
 /// A client that pays from one shard.
-pub(crate) struct ShardPayer {
+pub(crate) struct SingleShardPaymentClient {
     pub(crate) gateway: Gateway,
     /// The accounts of all shards, and the index of the payer's shard.
     pub(crate) accounts: Vec<Vec<AccountId>>,
@@ -96,7 +96,7 @@ pub(crate) struct ShardPayer {
     pub(crate) rng: Rng,
 }
 
-impl ShardPayer {
+impl SingleShardPaymentClient {
     /// Posts a batch in which the given share of payments, in parts per million, goes to random other shards.
     pub(crate) async fn submit_payment_batch(
         &mut self,

@@ -8,9 +8,9 @@
 //! injected into the log's last write, because no log can distinguish that from a write torn by a power
 //! failure.
 
-use crate::disk::BadWrite;
+use crate::disk::SilentWriteFault;
 use crate::rng::Rng;
-use crate::sim_cluster::PASSIVE_BALANCER;
+use crate::sim_cluster::DISABLED_BALANCER_CONFIG;
 use crate::wire::NetworkConditions;
 use fen_cluster::config::{BalancerConfig, CrossShardConfig};
 use fen_net::ReleaseVersions;
@@ -49,7 +49,7 @@ pub enum PlannedFault {
     /// A disk call fails, or a write is torn.
     DiskError { node: usize, after_calls: u64, torn: bool },
     /// A ledger write is lost, misdirected or corrupted.
-    SilentCorruption { node: usize, after_writes: u64, mode: BadWrite },
+    SilentCorruption { node: usize, after_writes: u64, mode: SilentWriteFault },
     /// The node loses power and some bits flip in the ledger files, occasionally also in the log.
     BitRot { node: usize, bits: u64 },
     /// The process is killed, and restarted after the other replicas have purged the log entries that it
@@ -247,7 +247,7 @@ fn shard_split(seed: u64) -> Vec<(u64, PlannedFault)> {
 fn random_balancer_config(seed: u64) -> BalancerConfig {
     let mut rng = Rng::new(seed, "balancer");
     if rng.chance(500_000) {
-        return PASSIVE_BALANCER;
+        return DISABLED_BALANCER_CONFIG;
     }
     BalancerConfig {
         settle_seconds: rng.between(0, 3),
@@ -363,8 +363,12 @@ fn random_fault(rng: &mut Rng, kind: u64, nodes: u64, shards: u32, corrupting_no
         _corruption => {
             if rng.chance(500_000) {
                 let after_writes = rng.below(12);
-                let mode = [BadWrite::Lost, BadWrite::Lost, BadWrite::Misdirected, BadWrite::BitFlip]
-                    [rng.random_index(4)];
+                let mode = [
+                    SilentWriteFault::Lost,
+                    SilentWriteFault::Lost,
+                    SilentWriteFault::Misdirected,
+                    SilentWriteFault::BitFlip,
+                ][rng.random_index(4)];
                 PlannedFault::SilentCorruption { node: corrupting_node, after_writes, mode }
             } else {
                 PlannedFault::BitRot { node: corrupting_node, bits: rng.between(1, 4) }

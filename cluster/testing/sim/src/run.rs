@@ -8,7 +8,7 @@ mod membership;
 use crate::clients::lender::Lender;
 use crate::clients::officers::{self, SecurityOfficers};
 use crate::clients::payroll::PayrollClient;
-use crate::clients::trader::Trader;
+use crate::clients::trader::TradeFinanceClient;
 use crate::clients::{BANK_ACCOUNT, ClientContext, ClientHistory, SimClient};
 use crate::marks;
 use crate::oracle::{self, ReplicaDigests};
@@ -85,7 +85,7 @@ pub fn run(seed: u64, verbose: bool) -> RunOutcome {
             acknowledged.transfers.iter().filter(|order| order.response.is_some()).count() as u64;
         let virtual_ms = trace.elapsed_ms();
         let (failure, hash, faults, mut marks) = trace.summary();
-        marks.extend(marks::logged_marks());
+        marks.extend(marks::logged_coverage_counts());
         RunOutcome { seed, hash, virtual_ms, acknowledged, faults, marks, failure }
     })
 }
@@ -114,11 +114,11 @@ struct SimRun {
     /// The scheduled restart time of each stopped node.
     pending_restarts: BTreeMap<usize, Instant>,
     /// The scheduled ends of active faults.
-    fault_ends: Vec<(Instant, FaultEnd)>,
+    fault_ends: Vec<(Instant, FaultToHeal)>,
     terms: BTreeMap<u32, u64>,
 }
 
-enum FaultEnd {
+enum FaultToHeal {
     Partition(Vec<(u64, u64)>),
     DegradedNetwork,
     Slow(usize),
@@ -182,8 +182,8 @@ impl SimRun {
         let payrolls =
             (1..=payrolls).map(|payroll| tokio::spawn(PayrollClient::new(client(200 + payroll)).run(files)));
         let (traders, operations) = plan.traders;
-        let traders =
-            (1..=traders).map(|trader| tokio::spawn(Trader::new(client(500 + trader)).run(operations)));
+        let traders = (1..=traders)
+            .map(|trader| tokio::spawn(TradeFinanceClient::new(client(500 + trader)).run(operations)));
         let officers = officers.into_iter().map(tokio::spawn);
         let clients = payers.chain(lenders).chain(payrolls).chain(traders).chain(officers).collect();
         Self {
@@ -240,7 +240,7 @@ impl SimRun {
         let (expired, active): (Vec<_>, Vec<_>) = self.fault_ends.drain(..).partition(|(at, _)| *at <= now);
         self.fault_ends = active;
         for (_, end) in expired {
-            if let FaultEnd::LongOutage(lagging_node) = end {
+            if let FaultToHeal::LongOutage(lagging_node) = end {
                 // The other nodes retain little log behind their snapshots, so this node cannot catch up from
                 // their logs.
                 for node in (0..self.sim_cluster.hosts.len()).filter(|node| *node != lagging_node) {
@@ -252,10 +252,10 @@ impl SimRun {
         if self.rng.chance(200_000) {
             self.digests.inspect_replicas(&self.sim_cluster).await;
         }
-        self.watch_terms();
+        self.record_raft_term_changes();
     }
 
-    fn watch_terms(&mut self) {
+    fn record_raft_term_changes(&mut self) {
         for host in &self.sim_cluster.hosts {
             let Some((node, _)) = &host.running else { continue };
             for group in node.context().status().groups {
@@ -272,14 +272,16 @@ impl SimRun {
         }
     }
 
-    fn end_fault(&mut self, end: FaultEnd) {
+    fn end_fault(&mut self, end: FaultToHeal) {
         match end {
-            FaultEnd::Partition(links) => self.sim_cluster.network.unblock_routes(&links),
-            FaultEnd::DegradedNetwork => self.sim_cluster.network.set_conditions(NetworkConditions::HEALTHY),
-            FaultEnd::Slow(index) => self.sim_cluster.hosts[index].latency.set_delay_ms_max(0),
-            FaultEnd::SlowDisk(index) => self.sim_cluster.hosts[index].latency.set_disk_delay_ms_max(0),
-            FaultEnd::DiskFull(index) => self.sim_cluster.hosts[index].disk.set_capacity(None),
-            FaultEnd::LongOutage(_) => {}
+            FaultToHeal::Partition(links) => self.sim_cluster.network.unblock_routes(&links),
+            FaultToHeal::DegradedNetwork => {
+                self.sim_cluster.network.set_conditions(NetworkConditions::HEALTHY)
+            }
+            FaultToHeal::Slow(index) => self.sim_cluster.hosts[index].latency.set_delay_ms_max(0),
+            FaultToHeal::SlowDisk(index) => self.sim_cluster.hosts[index].latency.set_disk_delay_ms_max(0),
+            FaultToHeal::DiskFull(index) => self.sim_cluster.hosts[index].disk.set_capacity(None),
+            FaultToHeal::LongOutage(_) => {}
         }
     }
 
@@ -302,7 +304,7 @@ impl SimRun {
         endpoints[index] = self.sim_cluster.client_endpoint(index);
     }
 
-    fn schedule_fault_end(&mut self, milliseconds: u64, end: FaultEnd) {
+    fn schedule_fault_end(&mut self, milliseconds: u64, end: FaultToHeal) {
         self.fault_ends.push((Instant::now() + Duration::from_millis(milliseconds), end));
     }
 
@@ -333,7 +335,7 @@ impl SimRun {
         self.wait_for_clients(deadline).await;
         if self.plan.traders.0 > 0 && !self.trace.has_failed() {
             let client = SimClient::new(self.seed, 600, self.client_context.clone());
-            self.clients.push(tokio::spawn(Trader::finish(client)));
+            self.clients.push(tokio::spawn(TradeFinanceClient::finish(client)));
             self.wait_for_clients(deadline).await;
         }
         if self.trace.has_failed() {
@@ -353,7 +355,7 @@ impl SimRun {
             self.run_supervision_round().await;
         }
         self.update_shard_count();
-        while let Some(description) = self.find_in_flight().await {
+        while let Some(description) = self.describe_in_flight_work().await {
             if Instant::now() > deadline {
                 self.trace.log(&description);
                 return self.trace.record_failure("cross-shard transfers did not complete");
@@ -390,7 +392,7 @@ impl SimRun {
     }
 
     /// Describes a cross-shard transfer or log entry that is still in flight, if there is one.
-    async fn find_in_flight(&self) -> Option<String> {
+    async fn describe_in_flight_work(&self) -> Option<String> {
         for host in &self.sim_cluster.hosts {
             let Some((node, _)) = &host.running else { continue };
             for shard in 1..=self.sim_cluster.shards {
@@ -409,7 +411,7 @@ impl SimRun {
 
     /// Counts the shards that should be running but are not. After silent corruption, declining to start is
     /// correct.
-    fn missing_shards(&self) -> usize {
+    fn missing_shard_count(&self) -> usize {
         let mut missing = 0;
         let is_late = self.sim_cluster.last_start.elapsed() > SHARD_START_TIMEOUT;
         for host in &self.sim_cluster.hosts {
@@ -438,7 +440,7 @@ impl SimRun {
                 applied.entry(group.group).or_default().push((group.applied_index, group.last_index));
             }
         }
-        if self.missing_shards() > 0 {
+        if self.missing_shard_count() > 0 {
             return false;
         }
         let groups = self.cluster_directory().map_or(0, |directory| directory.shards.len()) + 1;
@@ -455,14 +457,14 @@ impl SimRun {
             let mut history = self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
             std::mem::take(&mut *history)
         };
-        let trail = oracle::trail::reconstruct_trail(&self.sim_cluster, &history).await;
+        let trail = oracle::trail::reconstruct_history(&self.sim_cluster, &history).await;
         let models = if self.sim_cluster.has_split {
             BTreeMap::new()
         } else {
             oracle::responses::check_responses(&self.sim_cluster, &trail, &history, &self.accounts)
         };
         oracle::check_stored_transfers(&self.sim_cluster, &history, &trail).await;
-        oracle::check_clearing(&self.sim_cluster).await;
+        oracle::check_clearing_sums_to_zero(&self.sim_cluster).await;
         oracle::check_replicas(&self.sim_cluster, &models, &self.accounts).await;
         for index in 0..self.sim_cluster.hosts.len() {
             self.stop(index, true, Duration::ZERO).await;
@@ -476,7 +478,7 @@ impl SimRun {
         }
         self.digests.inspect_replicas(&self.sim_cluster).await;
         oracle::check_stored_transfers(&self.sim_cluster, &history, &trail).await;
-        oracle::check_clearing(&self.sim_cluster).await;
+        oracle::check_clearing_sums_to_zero(&self.sim_cluster).await;
         oracle::check_replicas(&self.sim_cluster, &models, &self.accounts).await;
         let replay = |shard| (shard, self.sim_cluster.log_record.replay_shard_log(shard, &self.digests));
         let shards = self.cluster_directory().map(|directory| directory.shards.clone()).unwrap_or_default();
@@ -486,7 +488,7 @@ impl SimRun {
         }
         if !self.sim_cluster.has_split {
             let mut rng = Rng::new(self.seed, "moment");
-            oracle::backups::check_restored(
+            oracle::backups::check_restored_ledgers(
                 self.sim_cluster.log_record.restore_at_random_time(&mut rng),
                 &self.trace,
             );
@@ -504,8 +506,8 @@ impl SimRun {
                 );
             }
         }
-        oracle::loans::check_files(&self.trace, &history, &trail);
-        oracle::registers::check_registers(&self.trace, &history);
+        oracle::loans::check_payment_file_totals(&self.trace, &history, &trail);
+        oracle::registers::check_account_linearizability(&self.trace, &history);
         oracle::grants::check_revoked_payers(&self.trace, &history);
         *self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner) = history;
     }

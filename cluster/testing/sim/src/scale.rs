@@ -3,9 +3,9 @@
 //! Every shard's leader receives batches at the same fixed rate. The traffic of an idle period of equal length is
 //! subtracted. Client connections are not simulated, so only the traffic between nodes counts.
 
-use crate::payments::{PaymentCluster, ShardPayer, run_scenario};
+use crate::payments::{PaymentCluster, SingleShardPaymentClient, run_scenario};
 use crate::rng::Rng;
-use crate::sim_cluster::PASSIVE_BALANCER;
+use crate::sim_cluster::DISABLED_BALANCER_CONFIG;
 use crate::traffic::PeerTraffic;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -40,7 +40,12 @@ async fn send_load(
     for (shard, shard_index) in (1..).zip(0..cluster.accounts.len()) {
         let (gateway, accounts) = (cluster.leader_gateway(shard)?, cluster.accounts.clone());
         let first = started + BATCH_INTERVAL / 100 * u32::try_from(rng.below(100)).unwrap_or(0);
-        let mut payer = ShardPayer { gateway, accounts, shard_index, rng: Rng::new(rng.next_u64(), "payer") };
+        let mut payer = SingleShardPaymentClient {
+            gateway,
+            accounts,
+            shard_index,
+            rng: Rng::new(rng.next_u64(), "payer"),
+        };
         clients.spawn(async move {
             for batch in 0..BATCHES_PER_MEASUREMENT {
                 tokio::time::sleep_until(first + BATCH_INTERVAL * batch).await;
@@ -55,7 +60,7 @@ async fn send_load(
 }
 
 async fn measure_peer_traffic(seed: u64, nodes: u64, shards: u32) -> Result<(), String> {
-    let cluster = PaymentCluster::start(seed, (nodes, shards), PASSIVE_BALANCER).await?;
+    let cluster = PaymentCluster::start(seed, (nodes, shards), DISABLED_BALANCER_CONFIG).await?;
     let (network, mut rng) = (&cluster.simulated.network, Rng::new(seed, "load"));
     tokio::time::sleep(SETTLING_TIME).await;
     network.take_traffic();

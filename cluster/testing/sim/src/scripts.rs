@@ -41,7 +41,7 @@ const SKIPPED_SCRIPTS: &[(&str, &str)] = &[
 ];
 
 /// A simulated cluster as the ledger under test.
-struct ClusterSubject {
+struct ClusterUnderTest {
     runtime: Runtime,
     simulated: SimCluster,
     rng: Rng,
@@ -53,7 +53,7 @@ struct ClusterSubject {
 /// A gateway response. No script request is rejected as a whole.
 type ScriptResult<T> = Result<Response<T>, Status>;
 
-impl ClusterSubject {
+impl ClusterUnderTest {
     fn bootstrap(start: Timestamp, seed: u64) -> Self {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.expect("building the runtime cannot fail");
@@ -95,7 +95,7 @@ impl ClusterSubject {
     }
 
     /// Reads the leader's ledger state.
-    fn read_leader<T: Send + 'static>(
+    fn read_leader_ledger<T: Send + 'static>(
         &mut self,
         query: impl Fn(&mut ShardMachine) -> T + Clone + Send + 'static,
     ) -> T {
@@ -139,11 +139,11 @@ impl ClusterSubject {
             let message = message.clone();
             async move { Ledger::loans(&gateway, Request::new(message)).await }
         });
-        Reply::Loans(replies::loan_reply(&command, &reply).expect(VALID_RESPONSE))
+        Reply::Loans(replies::loan_reply(&command, &reply).expect(VALID_RESPONSE_EXPECT_MESSAGE))
     }
 
     /// Applies the commands that have dedicated response messages.
-    fn apply_other(&mut self, command: &Command<'_>) -> Reply {
+    fn apply_with_dedicated_rpc(&mut self, command: &Command<'_>) -> Reply {
         match command {
             Command::CreateTransfersWithBalances(events) => {
                 let transfers: Vec<_> = events.iter().map(records::transfer_message).collect();
@@ -152,7 +152,12 @@ impl ClusterSubject {
                     async move { gateway.create_transfers_with_balances(Request::new(message)).await }
                 });
                 Reply::Receipts(
-                    reply.receipts.iter().map(replies::receipt).collect::<Option<_>>().expect(VALID_RESPONSE),
+                    reply
+                        .receipts
+                        .iter()
+                        .map(replies::receipt)
+                        .collect::<Option<_>>()
+                        .expect(VALID_RESPONSE_EXPECT_MESSAGE),
                 )
             }
             Command::OpenAccounts(events) => {
@@ -162,7 +167,12 @@ impl ClusterSubject {
                     async move { gateway.open_accounts(Request::new(message)).await }
                 });
                 Reply::Openings(
-                    reply.openings.iter().map(replies::opening).collect::<Option<_>>().expect(VALID_RESPONSE),
+                    reply
+                        .openings
+                        .iter()
+                        .map(replies::opening)
+                        .collect::<Option<_>>()
+                        .expect(VALID_RESPONSE_EXPECT_MESSAGE),
                 )
             }
             Command::SetLimits(events) => {
@@ -176,7 +186,12 @@ impl ClusterSubject {
                     async move { gateway.set_limits(Request::new(message)).await }
                 });
                 Reply::Limits(
-                    reply.results.iter().map(replies::limit).collect::<Option<_>>().expect(VALID_RESPONSE),
+                    reply
+                        .results
+                        .iter()
+                        .map(replies::limit)
+                        .collect::<Option<_>>()
+                        .expect(VALID_RESPONSE_EXPECT_MESSAGE),
                 )
             }
             Command::EndChains(events) => {
@@ -191,7 +206,12 @@ impl ClusterSubject {
                     async move { gateway.end_chains(Request::new(message)).await }
                 });
                 Reply::ChainEnds(
-                    reply.results.iter().map(replies::chain).collect::<Option<_>>().expect(VALID_RESPONSE),
+                    reply
+                        .results
+                        .iter()
+                        .map(replies::chain)
+                        .collect::<Option<_>>()
+                        .expect(VALID_RESPONSE_EXPECT_MESSAGE),
                 )
             }
             Command::Behave(_) | Command::Caller(_) | Command::Unreadable { .. } | Command::Pulse => {
@@ -208,10 +228,10 @@ impl ClusterSubject {
     }
 }
 
-const LEADER_KILLED_MARK: &str = "leader killed between two script lines";
-const VALID_RESPONSE: &str = "the cluster's response is valid for this release";
+const LEADER_KILLED_COVERAGE_POINT: &str = "leader killed between two script lines";
+const VALID_RESPONSE_EXPECT_MESSAGE: &str = "the cluster's response is valid for this release";
 
-impl Subject for ClusterSubject {
+impl Subject for ClusterUnderTest {
     fn between_lines(&mut self) {
         let Self { runtime, simulated, rng, .. } = self;
         let down = &mut self.down;
@@ -226,7 +246,7 @@ impl Subject for ClusterSubject {
                 };
                 let Some(leader) = simulated.hosts.iter().position(is_leader) else { return };
                 simulated.stop(leader, rng.chance(500_000)).await;
-                simulated.trace.record_coverage(LEADER_KILLED_MARK);
+                simulated.trace.record_coverage(LEADER_KILLED_COVERAGE_POINT);
                 *down = Some(leader);
             }
         });
@@ -238,7 +258,8 @@ impl Subject for ClusterSubject {
             Command::CreateAccounts(events) => {
                 let results = self.submit_records(wire::RecordKind::Accounts, records::pack_accounts(events));
                 let outcome = |result: records::PackedResult| {
-                    let status = CreateAccountStatus::from_number(result.status).expect(VALID_RESPONSE);
+                    let status =
+                        CreateAccountStatus::from_number(result.status).expect(VALID_RESPONSE_EXPECT_MESSAGE);
                     Outcome { timestamp: result.timestamp, status }
                 };
                 Reply::Accounts(results.into_iter().map(outcome).collect())
@@ -248,7 +269,7 @@ impl Subject for ClusterSubject {
                     self.submit_records(wire::RecordKind::Transfers, records::pack_transfers(events));
                 let outcome = |result: records::PackedResult| Outcome {
                     timestamp: result.timestamp,
-                    status: decode_transfer_status(result).expect(VALID_RESPONSE),
+                    status: decode_transfer_status(result).expect(VALID_RESPONSE_EXPECT_MESSAGE),
                 };
                 Reply::Transfers(results.into_iter().map(outcome).collect())
             }
@@ -262,7 +283,7 @@ impl Subject for ClusterSubject {
             | Command::Behave(_)
             | Command::Caller(_)
             | Command::Unreadable { .. }
-            | Command::Pulse => self.apply_other(command),
+            | Command::Pulse => self.apply_with_dedicated_rpc(command),
         }
     }
 
@@ -281,7 +302,7 @@ impl Subject for ClusterSubject {
             async move { Ledger::lookup_accounts(&gateway, Request::new(message)).await }
         });
         let account = |found: &wire::FoundAccount| {
-            found.account.as_ref().map(|it| records::account(it).expect(VALID_RESPONSE))
+            found.account.as_ref().map(|it| records::account(it).expect(VALID_RESPONSE_EXPECT_MESSAGE))
         };
         reply.found.iter().map(account).collect()
     }
@@ -300,7 +321,7 @@ impl Subject for ClusterSubject {
             let message = wire::PositionRequest { account_id: records::halves(id.get()) };
             Ledger::get_position(&gateway, Request::new(message)).await
         });
-        records::position(&reply).expect(VALID_RESPONSE)
+        records::position(&reply).expect(VALID_RESPONSE_EXPECT_MESSAGE)
     }
 
     fn account_transfers(&mut self, filter: &AccountFilter) -> Vec<Transfer> {
@@ -325,7 +346,7 @@ impl Subject for ClusterSubject {
             .found
             .iter()
             .filter_map(|found| found.account.as_ref())
-            .map(|it| records::account(it).expect(VALID_RESPONSE))
+            .map(|it| records::account(it).expect(VALID_RESPONSE_EXPECT_MESSAGE))
             .collect()
     }
 
@@ -337,24 +358,24 @@ impl Subject for ClusterSubject {
     }
 
     fn loan(&mut self, id: u128) -> Option<LoanView> {
-        self.read_leader(move |machine| {
+        self.read_leader_ledger(move |machine| {
             let book = machine.shard().book();
             book.loans().view(id, book.accounts())
         })
     }
 
     fn loan_query(&mut self, query: fen_script::LoanQuery) -> fen_script::LoanQueryResult {
-        self.read_leader(move |machine| query.run(machine.shard().book()))
+        self.read_leader_ledger(move |machine| query.run(machine.shard().book()))
     }
 
     fn loan_discrepancies(&mut self) -> Vec<String> {
-        self.read_leader(|machine| machine.shard().audit().faults)
+        self.read_leader_ledger(|machine| machine.shard().audit().faults)
     }
 }
 
 fn decode_found_transfers(message: &wire::Transfers) -> Vec<Option<Transfer>> {
     let transfer = |found: &wire::FoundTransfer| {
-        found.transfer.as_ref().map(|it| records::transfer(it).expect(VALID_RESPONSE))
+        found.transfer.as_ref().map(|it| records::transfer(it).expect(VALID_RESPONSE_EXPECT_MESSAGE))
     };
     message.found.iter().map(transfer).collect()
 }
@@ -384,7 +405,7 @@ pub fn run(seed: u64) -> ExitCode {
         }
         let mut trace = None;
         let open = |start| {
-            let cluster = ClusterSubject::bootstrap(start, seed);
+            let cluster = ClusterUnderTest::bootstrap(start, seed);
             trace = Some(cluster.simulated.trace.clone());
             Box::new(cluster) as Box<dyn Subject>
         };
@@ -392,7 +413,8 @@ pub fn run(seed: u64) -> ExitCode {
             println!("seed {seed}: {error}");
             failed += 1;
         }
-        kills += trace.and_then(|trace| trace.summary().3.get(LEADER_KILLED_MARK).copied()).unwrap_or(0);
+        kills +=
+            trace.and_then(|trace| trace.summary().3.get(LEADER_KILLED_COVERAGE_POINT).copied()).unwrap_or(0);
     }
     println!(
         "{} scripts on three nodes, seed {seed}: {kills} leaders killed, {failed} failed",

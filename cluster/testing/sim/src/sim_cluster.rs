@@ -25,7 +25,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Grace periods that outlast every run, so that the scenario decides where replicas are.
-pub(crate) const PASSIVE_BALANCER: BalancerConfig = BalancerConfig {
+pub(crate) const DISABLED_BALANCER_CONFIG: BalancerConfig = BalancerConfig {
     settle_seconds: u64::MAX,
     hold_seconds: u64::MAX,
     lost_seconds: u64::MAX,
@@ -33,12 +33,12 @@ pub(crate) const PASSIVE_BALANCER: BalancerConfig = BalancerConfig {
 };
 
 /// The ledger's start date, 2 March 2026, in nanoseconds since 1970.
-const FIRST_DAY: u64 = 1_772_409_600_000_000_000;
+const START_DATE_UNIX_NS: u64 = 1_772_409_600_000_000_000;
 const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 /// Returns the ledger's first business date.
 pub fn first_day() -> BusinessDate {
-    BusinessDate::new(i32::try_from(FIRST_DAY / NANOSECONDS_PER_DAY).unwrap_or(0))
+    BusinessDate::new(i32::try_from(START_DATE_UNIX_NS / NANOSECONDS_PER_DAY).unwrap_or(0))
 }
 
 /// A node's wall clock.
@@ -71,7 +71,7 @@ impl ProposalClock for NodeClock {
         let elapsed = u64::try_from(self.started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
         let jitter = self.rng.lock().unwrap_or_else(PoisonError::into_inner).below(1_000_000);
         let skew = self.skew_ms.load(Ordering::SeqCst).saturating_mul(1_000_000);
-        (FIRST_DAY + elapsed + jitter).saturating_add_signed(skew)
+        (START_DATE_UNIX_NS + elapsed + jitter).saturating_add_signed(skew)
     }
 
     fn may_jump(&self) -> bool {
@@ -226,7 +226,7 @@ impl SimCluster {
             is_lost: false,
             limits,
             timing: TimingConfig::default(),
-            balancer: PASSIVE_BALANCER,
+            balancer: DISABLED_BALANCER_CONFIG,
             cross_shard: CrossShardConfig::default(),
             seed,
             started_at: Instant::now(),

@@ -35,7 +35,7 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_mins(1);
 /// The maximum data loss window when a site is lost without other faults.
 const DATA_LOSS_MS_MAX: u64 = 5_000;
 /// The fault-free period required before that limit is checked.
-const QUIET_PERIOD: Duration = Duration::from_secs(15);
+const FAULT_FREE_PERIOD: Duration = Duration::from_secs(15);
 /// The timing tolerance: clocks differ by a millisecond, and responses are instantaneous.
 const CLOCK_TOLERANCE_MS: u64 = 10;
 /// Slower timing than in other simulations, so that two sites with several groups each generate little idle
@@ -363,7 +363,7 @@ impl TwoSiteRun {
 
     /// Restores a standby machine from its disk image. Either its peers reject it, or the image is missing
     /// nothing.
-    async fn restore_image(&mut self) {
+    async fn restore_standby_disk_image(&mut self) {
         let index = self.rng.random_index(NODES_PER_SITE);
         let Some((image, _)) = self.sites[1].hosts[index].image.take() else { return };
         self.trace.record_fault("OldDisk", &format!("standby node {}", index + 1));
@@ -397,7 +397,7 @@ impl TwoSiteRun {
         let (mut is_promotion_requested, mut accept_data_loss) = (false, false);
         loop {
             if let Some(failover) = self.standby_status().and_then(|status| status.takeover) {
-                break self.wait_until_served(lost_at).await.map(|()| failover);
+                break self.wait_until_clients_are_served(lost_at).await.map(|()| failover);
             }
             // The operator follows the runbook: the missing files were lost with the site.
             if !accept_data_loss && self.standby_reports_data_loss() {
@@ -421,7 +421,7 @@ impl TwoSiteRun {
         }
     }
 
-    async fn wait_until_served(&mut self, lost_at: Instant) -> Result<(), String> {
+    async fn wait_until_clients_are_served(&mut self, lost_at: Instant) -> Result<(), String> {
         let since = self.now_ms();
         let is_served = |history: &ClientHistory| {
             history.transfers.iter().any(|order| order.response.is_some_and(|(at, _)| at > since))
@@ -450,10 +450,10 @@ async fn run_scenario(seed: u64, trace: &RunTrace) -> Result<u64, String> {
         sim.network_heals_at = Some(Instant::now());
         sim.link_down_until = Instant::now();
         sim.loses_files = false;
-        sim.supervise_for(QUIET_PERIOD).await;
+        sim.supervise_for(FAULT_FREE_PERIOD).await;
         if sim.rng.chance(600_000) {
-            sim.restore_image().await;
-            sim.supervise_for(QUIET_PERIOD).await;
+            sim.restore_standby_disk_image().await;
+            sim.supervise_for(FAULT_FREE_PERIOD).await;
         }
         if sim.lag_ms > DATA_LOSS_MS_MAX {
             return Err(format!("the standby is {} ms behind although no fault is active", sim.lag_ms));
@@ -496,7 +496,7 @@ fn simulate_scenario(
         }
         let virtual_ms = trace.elapsed_ms();
         let (failure, hash, faults, mut marks) = trace.summary();
-        marks.extend(marks::logged_marks());
+        marks.extend(marks::logged_coverage_counts());
         RunOutcome { seed, hash, virtual_ms, acknowledged: result.unwrap_or(0), faults, marks, failure }
     })
 }

@@ -3,7 +3,7 @@
 use fen_net::HEADER_BYTES;
 
 /// The offset of the body's length in a frame header.
-const LENGTH_OFFSET: usize = 12;
+const FRAME_LENGTH_OFFSET: usize = 12;
 
 /// An amount of traffic between nodes, before encryption.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -23,7 +23,7 @@ pub(crate) struct FrameCounter {
 
 impl FrameCounter {
     /// Adds the next bytes of the stream to `traffic`.
-    pub(crate) fn count_chunk(&mut self, mut chunk: &[u8], traffic: &mut PeerTraffic) {
+    pub(crate) fn count_stream_bytes(&mut self, mut chunk: &[u8], traffic: &mut PeerTraffic) {
         traffic.bytes += chunk.len() as u64;
         while !chunk.is_empty() {
             let skipped = self.body_bytes_left.min(chunk.len());
@@ -33,8 +33,9 @@ impl FrameCounter {
             self.header.extend_from_slice(header);
             chunk = rest;
             if self.header.len() == HEADER_BYTES {
-                let length =
-                    self.header[LENGTH_OFFSET..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
+                let length = self.header[FRAME_LENGTH_OFFSET..]
+                    .first_chunk()
+                    .map_or(0, |bytes| u32::from_le_bytes(*bytes));
                 self.body_bytes_left = length as usize;
                 self.header.clear();
                 traffic.messages += 1;

@@ -361,9 +361,10 @@ impl AsyncWrite for PipeEnd {
             return Poll::Pending;
         }
         let chunk = &buffer[..buffer.len().min(WINDOW_BYTES)];
-        connection.directions[self.side]
-            .frames
-            .count_chunk(chunk, lock_ignoring_poison(&self.network.state).sent.entry(from).or_default());
+        connection.directions[self.side].frames.count_stream_bytes(
+            chunk,
+            lock_ignoring_poison(&self.network.state).sent.entry(from).or_default(),
+        );
         let Some((delay, chunk)) = self.network.send(from, to, chunk) else {
             self.network.trace.record_coverage("connection broken");
             connection.reset = true;

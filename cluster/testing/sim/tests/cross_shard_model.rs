@@ -16,11 +16,11 @@
 
 use stateright::{Checker, Model, Property};
 
-const SOURCE: usize = 0;
-const TARGET: usize = 1;
+const SOURCE_SHARD: usize = 0;
+const TARGET_SHARD: usize = 1;
 /// The shard that a split creates.
-const CHILD: usize = 2;
-const SHARDS: [usize; 3] = [SOURCE, TARGET, CHILD];
+const SPLIT_CHILD_SHARD: usize = 2;
+const SHARDS: [usize; 3] = [SOURCE_SHARD, TARGET_SHARD, SPLIT_CHILD_SHARD];
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Stage {
@@ -41,7 +41,7 @@ enum Leg {
 
 /// An undecided payment by another customer of the target that has the same id.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-enum IdHolder {
+enum CompetingTransferState {
     Uncontested,
     Contested,
 }
@@ -55,7 +55,7 @@ struct Shard {
     debits: u8,
     leg: Option<Leg>,
     credits: u8,
-    id_holder: Option<IdHolder>,
+    id_holder: Option<CompetingTransferState>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -78,7 +78,7 @@ const COMMANDS: [Command; 7] = [
 ];
 
 /// The response of a shard that does not serve the payee.
-struct Busy;
+struct ShardNotServingPayee;
 
 /// The volatile state of a leader's driver.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Debug)]
@@ -161,19 +161,19 @@ struct Protocol {
 }
 
 impl Protocol {
-    fn has(self, mutation: Mutation) -> bool {
+    fn has_mutation(self, mutation: Mutation) -> bool {
         self.mutation == Some(mutation)
     }
 
     /// Returns the shard that the directory names for the customer who started on `origin`.
     fn route(self, state: &State, origin: usize) -> usize {
-        if origin == self.parent && state.split == SplitPhase::Complete { CHILD } else { origin }
+        if origin == self.parent && state.split == SplitPhase::Complete { SPLIT_CHILD_SHARD } else { origin }
     }
 
     /// Returns the shard with the authoritative state of the customer who started on `origin`.
     fn owner(self, state: &State, origin: usize) -> usize {
         if origin == self.parent && state.split == SplitPhase::TakenOver {
-            CHILD
+            SPLIT_CHILD_SHARD
         } else {
             self.route(state, origin)
         }
@@ -181,7 +181,7 @@ impl Protocol {
 
     fn accepts_writes(self, state: &State, shard: usize, origin: usize) -> bool {
         let is_frozen = origin == self.parent && state.split == SplitPhase::Released;
-        shard == self.owner(state, origin) && (!is_frozen || self.has(Mutation::SplitDoesNotFreeze))
+        shard == self.owner(state, origin) && (!is_frozen || self.has_mutation(Mutation::SplitDoesNotFreeze))
     }
 
     /// Applies a command. Returns the driver's next command, if there is one.
@@ -191,14 +191,16 @@ impl Protocol {
         shard: usize,
         command: Command,
         accepts: bool,
-    ) -> Result<Option<Command>, Busy> {
-        let serves_payer = self.accepts_writes(state, shard, SOURCE);
-        let serves_payee = self.accepts_writes(state, shard, TARGET);
+    ) -> Result<Option<Command>, ShardNotServingPayee> {
+        let serves_payer = self.accepts_writes(state, shard, SOURCE_SHARD);
+        let serves_payee = self.accepts_writes(state, shard, TARGET_SHARD);
         let ledger = &mut state.shards[shard];
         match command {
-            Command::In | Command::Abandon | Command::End { .. } if !serves_payee => Err(Busy),
+            Command::In | Command::Abandon | Command::End { .. } if !serves_payee => {
+                Err(ShardNotServingPayee)
+            }
             Command::In | Command::Abandon => {
-                let accepted = self.decide_leg(ledger, command, accepts);
+                let accepted = self.decide_credit_leg(ledger, command, accepts);
                 state.decisions[usize::from(accepted)] = true;
                 Ok(Some(Command::Decide { accepted }))
             }
@@ -211,7 +213,7 @@ impl Protocol {
             }
             Command::Decide { accepted } => {
                 let is_undecided = ledger.row == Some(Stage::Out)
-                    || (ledger.row.is_some() && self.has(Mutation::DecisionIgnoresStage));
+                    || (ledger.row.is_some() && self.has_mutation(Mutation::DecisionIgnoresStage));
                 if serves_payer && is_undecided {
                     self.record_decision(ledger, accepted);
                 }
@@ -225,21 +227,21 @@ impl Protocol {
     }
 
     /// Returns whether the target accepts the transfer.
-    fn decide_leg(self, ledger: &mut Shard, command: Command, accepts: bool) -> bool {
+    fn decide_credit_leg(self, ledger: &mut Shard, command: Command, accepts: bool) -> bool {
         if ledger.id_holder.is_some() {
-            ledger.id_holder = Some(IdHolder::Contested);
+            ledger.id_holder = Some(CompetingTransferState::Contested);
             return false;
         }
         let is_in = command == Command::In;
         if let Some(leg) = ledger.leg {
             ledger.credits +=
-                u8::from(is_in && ledger.credits == 1 && self.has(Mutation::DuplicateIsCredited));
-            return leg != Leg::Burned && (is_in || !self.has(Mutation::AbandonIgnoresCredit));
+                u8::from(is_in && ledger.credits == 1 && self.has_mutation(Mutation::DuplicateIsCredited));
+            return leg != Leg::Burned && (is_in || !self.has_mutation(Mutation::AbandonIgnoresCredit));
         }
         if is_in && accepts {
             ledger.leg = Some(if self.is_reservation { Leg::Pending } else { Leg::Posted });
             ledger.credits += u8::from(!self.is_reservation);
-        } else if !self.has(Mutation::RejectionDoesNotBurnId) {
+        } else if !self.has_mutation(Mutation::RejectionDoesNotBurnId) {
             ledger.leg = Some(Leg::Burned);
         }
         is_in && accepts
@@ -258,7 +260,7 @@ impl Protocol {
     fn send(self, state: &mut State, shard: usize) -> Option<(usize, Command)> {
         let command = state.drivers[shard].current?;
         let is_local = matches!(command, Command::Decide { .. } | Command::Ended);
-        let destination = if is_local { shard } else { self.route(state, TARGET) };
+        let destination = if is_local { shard } else { self.route(state, TARGET_SHARD) };
         state.sent[destination][COMMANDS.iter().position(|known| *known == command)?] = true;
         Some((destination, command))
     }
@@ -273,25 +275,25 @@ impl Protocol {
             Stage::Reserved => None,
             Stage::Posting | Stage::Voiding => Some(Command::End { posts: stage == Stage::Posting }),
         });
-        let current = current.filter(|_| self.accepts_writes(state, shard, SOURCE));
+        let current = current.filter(|_| self.accepts_writes(state, shard, SOURCE_SHARD));
         state.drivers[shard] = Driver { scanned: row, current };
     }
 
     fn advance_split(self, state: &mut State) {
         match state.split {
             SplitPhase::NotStarted => {
-                state.shards[CHILD] = state.shards[self.parent];
+                state.shards[SPLIT_CHILD_SHARD] = state.shards[self.parent];
                 state.split = SplitPhase::Released;
             }
             SplitPhase::Released => {
                 // The other customer stays with the parent, so the child drops their payment.
-                let child = &mut state.shards[CHILD];
-                if child.id_holder.take() == Some(IdHolder::Contested)
-                    && !self.has(Mutation::SplitFreesContestedId)
+                let child = &mut state.shards[SPLIT_CHILD_SHARD];
+                if child.id_holder.take() == Some(CompetingTransferState::Contested)
+                    && !self.has_mutation(Mutation::SplitFreesContestedId)
                 {
                     child.leg = Some(Leg::Burned);
                 }
-                (state.split, state.drivers[CHILD]) = (SplitPhase::TakenOver, Driver::default());
+                (state.split, state.drivers[SPLIT_CHILD_SHARD]) = (SplitPhase::TakenOver, Driver::default());
             }
             SplitPhase::TakenOver => {
                 (state.split, state.shards[self.parent].row) = (SplitPhase::Complete, None);
@@ -302,9 +304,12 @@ impl Protocol {
 
     /// Applies a client's command or an expiry on the payer's shard.
     fn apply_on_source(self, state: &mut State, action: Action) {
-        let shard =
-            if action == Action::Expire { self.owner(state, SOURCE) } else { self.route(state, SOURCE) };
-        if !self.accepts_writes(state, shard, SOURCE) {
+        let shard = if action == Action::Expire {
+            self.owner(state, SOURCE_SHARD)
+        } else {
+            self.route(state, SOURCE_SHARD)
+        };
+        if !self.accepts_writes(state, shard, SOURCE_SHARD) {
             return;
         }
         let ledger = &mut state.shards[shard];
@@ -338,14 +343,15 @@ impl Protocol {
             Action::Deliver { shard, command, accepts } => _ = self.apply(state, shard, command, accepts),
             Action::GiveUp(shard) => state.drivers[shard].current = Some(Command::Abandon),
             Action::ReplaceLeader(shard) => {
-                let scanned =
-                    state.drivers[shard].scanned.filter(|_| self.has(Mutation::NewLeaderDoesNotRescan));
+                let scanned = state.drivers[shard]
+                    .scanned
+                    .filter(|_| self.has_mutation(Mutation::NewLeaderDoesNotRescan));
                 state.drivers[shard] = Driver { scanned, current: None };
             }
             Action::AdvanceSplit => self.advance_split(state),
             Action::AbandonSplit => {
-                (state.split, state.shards[CHILD]) = (SplitPhase::Abandoned, Shard::default());
-                if !self.has(Mutation::AbandonedSplitDoesNotRescan) {
+                (state.split, state.shards[SPLIT_CHILD_SHARD]) = (SplitPhase::Abandoned, Shard::default());
+                if !self.has_mutation(Mutation::AbandonedSplitDoesNotRescan) {
                     state.drivers[self.parent].scanned = None;
                 }
             }
@@ -354,7 +360,7 @@ impl Protocol {
 
     /// Returns the authoritative states of the payer's and the payee's shard.
     fn payer_and_payee_shards(self, state: &State) -> (Shard, Shard) {
-        (state.shards[self.owner(state, SOURCE)], state.shards[self.owner(state, TARGET)])
+        (state.shards[self.owner(state, SOURCE_SHARD)], state.shards[self.owner(state, TARGET_SHARD)])
     }
 
     /// A credit is always covered by a debit or reserved funds, a debit by a credit or a pending leg, and the
@@ -372,7 +378,7 @@ impl Protocol {
         while matches!(state.split, SplitPhase::Released | SplitPhase::TakenOver) {
             self.advance_split(&mut state);
         }
-        let shard = self.owner(&state, SOURCE);
+        let shard = self.owner(&state, SOURCE_SHARD);
         let round =
             [Action::Scan(shard), Action::Exchange { shard, accepts: true }, Action::Resolve { posts: true }];
         round.into_iter().cycle().take(8 * round.len()).any(|action| {
@@ -390,7 +396,7 @@ impl Model for Protocol {
         let (shards, drivers, sent, decisions) = Default::default();
         let empty = State { shards, drivers, sent, split: SplitPhase::NotStarted, decisions };
         let mut with_held_id = empty;
-        with_held_id.shards[TARGET].id_holder = Some(IdHolder::Uncontested);
+        with_held_id.shards[TARGET_SHARD].id_holder = Some(CompetingTransferState::Uncontested);
         // A reservation's leg has a derived id.
         if self.is_reservation { vec![empty] } else { vec![empty, with_held_id] }
     }
@@ -441,7 +447,7 @@ impl Model for Protocol {
             Property::<Self>::always("termination", |model, state| model.terminates(*state)),
             Property::<Self>::sometimes("posted by the child", |model, state| {
                 let (payer, payee) = model.payer_and_payee_shards(state);
-                state.sent[CHILD].contains(&true) && payer.row.is_none() && payee.credits == 1
+                state.sent[SPLIT_CHILD_SHARD].contains(&true) && payer.row.is_none() && payee.credits == 1
             }),
             Property::<Self>::sometimes("rejected", |model, state| {
                 state.decisions[0] && model.payer_and_payee_shards(state).0.row.is_none()
@@ -452,7 +458,9 @@ impl Model for Protocol {
 
 #[test]
 fn protocol_is_safe_and_terminates() {
-    for (is_reservation, parent) in [(false, SOURCE), (false, TARGET), (true, SOURCE), (true, TARGET)] {
+    for (is_reservation, parent) in
+        [(false, SOURCE_SHARD), (false, TARGET_SHARD), (true, SOURCE_SHARD), (true, TARGET_SHARD)]
+    {
         let checker = Protocol { is_reservation, parent, mutation: None }.checker().spawn_bfs().join();
         println!("reservation: {is_reservation}, parent: {parent}, states: {}", checker.unique_state_count());
         checker.assert_properties();
@@ -462,14 +470,14 @@ fn protocol_is_safe_and_terminates() {
 #[test]
 fn checker_finds_each_mutation() {
     for (mutation, is_reservation, parent, violated) in [
-        (Mutation::RejectionDoesNotBurnId, false, TARGET, "conservation"),
-        (Mutation::DuplicateIsCredited, false, TARGET, "at most once"),
-        (Mutation::AbandonIgnoresCredit, false, TARGET, "final decisions"),
-        (Mutation::DecisionIgnoresStage, true, TARGET, "conservation"),
-        (Mutation::NewLeaderDoesNotRescan, false, TARGET, "termination"),
-        (Mutation::AbandonedSplitDoesNotRescan, false, SOURCE, "termination"),
-        (Mutation::SplitDoesNotFreeze, false, TARGET, "conservation"),
-        (Mutation::SplitFreesContestedId, false, TARGET, "conservation"),
+        (Mutation::RejectionDoesNotBurnId, false, TARGET_SHARD, "conservation"),
+        (Mutation::DuplicateIsCredited, false, TARGET_SHARD, "at most once"),
+        (Mutation::AbandonIgnoresCredit, false, TARGET_SHARD, "final decisions"),
+        (Mutation::DecisionIgnoresStage, true, TARGET_SHARD, "conservation"),
+        (Mutation::NewLeaderDoesNotRescan, false, TARGET_SHARD, "termination"),
+        (Mutation::AbandonedSplitDoesNotRescan, false, SOURCE_SHARD, "termination"),
+        (Mutation::SplitDoesNotFreeze, false, TARGET_SHARD, "conservation"),
+        (Mutation::SplitFreesContestedId, false, TARGET_SHARD, "conservation"),
     ] {
         let checker =
             Protocol { is_reservation, parent, mutation: Some(mutation) }.checker().spawn_bfs().join();

@@ -35,7 +35,7 @@ fn growing_from_three_to_six_nodes_pauses_payments_for_less_than_a_second() {
 
 /// A failover after a split, and a restore after two, yield a prefix of the real history.
 #[test]
-fn recovery_follows_splits() {
+fn failover_and_restore_work_after_shard_splits() {
     for seed in ["26", "17"] {
         simulate(&["--recovery", seed]);
     }

@@ -21,7 +21,7 @@ pub use fen_json::report::{Report, report_query};
 pub use lines::execute_command;
 pub use products::StoredProduct;
 pub use query::{ExportResponse, LoanEventAmounts, Query, QueryResponse};
-pub use texts::{TextNodes, TextsChunk};
+pub use texts::{RemittanceChunk, RemittanceNodes};
 
 use fen_book::Reply;
 use fen_json::command::ExecCommand;
@@ -79,7 +79,7 @@ pub trait Connection: Send + Sync {
 
     /// Returns the nodes that store payers' remittance texts, or `None` for an embedded ledger, which stores
     /// them alongside its data.
-    fn text_nodes(&self) -> Option<Arc<dyn TextNodes>> {
+    fn remittance_nodes(&self) -> Option<Arc<dyn RemittanceNodes>> {
         None
     }
 }
@@ -155,11 +155,11 @@ pub enum PendingReply {
     /// A reply from an embedded ledger.
     Ledger(Ticket),
     /// A reply from a remote ledger.
-    Remote(Box<dyn RemoteReply>),
+    Remote(Box<dyn RemoteReplyHandle>),
 }
 
 /// A handle for waiting on a remote reply.
-pub trait RemoteReply: Send {
+pub trait RemoteReplyHandle: Send {
     /// Waits for the reply until `deadline`, or indefinitely if there is none. The reply is delivered only
     /// once.
     ///
@@ -176,7 +176,7 @@ impl PendingReply {
     pub fn wait(self) -> Result<Reply, ConnectionError> {
         match self {
             Self::Ledger(ticket) => Ok(ticket.wait()?),
-            Self::Remote(remote) => remote.wait_until(None)?.ok_or_else(reply_lost),
+            Self::Remote(remote) => remote.wait_until(None)?.ok_or_else(lost_reply_error),
         }
     }
 
@@ -193,7 +193,7 @@ impl PendingReply {
     }
 }
 
-fn reply_lost() -> ConnectionError {
+fn lost_reply_error() -> ConnectionError {
     ConnectionError::Unreachable("a reply was lost inside this process".to_owned())
 }
 

@@ -30,7 +30,7 @@ pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, 
             execute_write(ledger, op, Body::ChainEnds(events))
         }
         ExecCommand::PutProducts(products) => put_products(ledger, op, products),
-        ExecCommand::Loans(_, events) => loan_events(ledger, op, events),
+        ExecCommand::Loans(_, events) => execute_loan_events(ledger, op, events),
         ExecCommand::PutDepositProducts(products) => put_deposit_products(ledger, op, products),
         ExecCommand::Agreements(_, operations) => {
             execute_write(ledger, op, Body::Agreements(AgreementCommand::Orders(operations).encode()))
@@ -39,7 +39,7 @@ pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, 
             op,
             &ledger.look(move |book| report.compute_results(book))?.to_json_documents(),
         )),
-        ExecCommand::DayEnd(through) => day_end(ledger, op, through),
+        ExecCommand::DayEnd(through) => execute_day_end(ledger, op, through),
         ExecCommand::LookupProducts(ids) => Ok(format_response(op, &lookup_products(ledger, ids)?)),
         ExecCommand::LookupAccounts(ids) => Ok(format_response(op, &ledger.lookup_accounts(&ids)?)),
         ExecCommand::LookupTransfers(ids) => Ok(format_response(op, &ledger.lookup_transfers(&ids)?)),
@@ -104,7 +104,11 @@ fn put_deposit_products(
 }
 
 /// Applies loan events, split into as many commands as needed. The events are independent of each other.
-fn loan_events(ledger: &Ledger, op: &str, events: Vec<LoanEventRequest>) -> Result<String, LedgerError> {
+fn execute_loan_events(
+    ledger: &Ledger,
+    op: &str,
+    events: Vec<LoanEventRequest>,
+) -> Result<String, LedgerError> {
     let mut outcomes = Vec::with_capacity(events.len());
     let mut events = events.into_iter();
     while events.len() > 0 {
@@ -117,7 +121,7 @@ fn loan_events(ledger: &Ledger, op: &str, events: Vec<LoanEventRequest>) -> Resu
 }
 
 /// Runs day-end in chunks until the day is closed or the command is rejected.
-fn day_end(ledger: &Ledger, op: &str, through: BusinessDate) -> Result<String, LedgerError> {
+fn execute_day_end(ledger: &Ledger, op: &str, through: BusinessDate) -> Result<String, LedgerError> {
     let mut loans = 0_u32;
     loop {
         let LoanReply::DayEnd(mut step) = ledger.loans(&LoanCommand::DayEnd { through, loans_max: 0 })?

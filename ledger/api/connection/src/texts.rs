@@ -8,7 +8,7 @@ use std::fmt::Debug;
 
 /// A chunk of a file's texts to upload to the nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct TextsChunk {
+pub struct RemittanceChunk {
     /// The file's key.
     pub key: u128,
     /// Whether the file disburses or repays loans.
@@ -22,12 +22,12 @@ pub struct TextsChunk {
 }
 
 /// The text storage interface of a cluster's nodes.
-pub trait TextNodes: Debug + Send + Sync {
+pub trait RemittanceNodes: Debug + Send + Sync {
     /// Stores a chunk on all nodes. Returns the nodes that failed, each with the reason.
     ///
     /// # Errors
     /// Returns an error if no node is reachable.
-    fn store(&self, chunk: TextsChunk) -> Result<Vec<String>, ConnectionError>;
+    fn store(&self, chunk: RemittanceChunk) -> Result<Vec<String>, ConnectionError>;
 
     /// Reads a byte range of a file's texts. Also returns their total size, which is zero if no node has
     /// them.

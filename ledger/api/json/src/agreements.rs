@@ -7,8 +7,8 @@ use crate::decisions;
 use crate::deposits::{DEPOSIT_FIELDS, parse_deposit_terms};
 use crate::fields::parse_each;
 use crate::line::{JsonField, parse_events};
-use crate::microfinance::{parse_microfinance_action, write_microfinance};
-use crate::receivables::{parse_receivable_command, write_receivable};
+use crate::microfinance::{parse_microfinance_action, write_microfinance_fields};
+use crate::receivables::{parse_receivable_command, write_receivable_command};
 use crate::terms::{ObjectFields, choices, parse_booking_date, parse_date};
 use crate::write::{append, write_date};
 use crate::{
@@ -48,12 +48,12 @@ const AMOUNT_FIELDS: [&str; 11] = [
 ];
 
 /// Parses the products in a line: those in its `events`, or the line itself as a single product.
-pub fn deposit_products(json: &Json, fields: &[JsonField]) -> Result<Vec<DepositProduct>, FieldError> {
+pub fn parse_deposit_products(json: &Json, fields: &[JsonField]) -> Result<Vec<DepositProduct>, FieldError> {
     parse_events(json, fields, usize::MAX, parse_deposit_product)
 }
 
 /// Parses the events of a line for an operation on an agreement or a receivable.
-pub fn parse_agreement_orders(
+pub fn parse_agreement_events(
     op: WriteOperation,
     json: &Json,
     fields: &[JsonField],
@@ -132,15 +132,15 @@ fn parse_charges(
 
 /// Converts a product file for `put_deposit_product`. Amounts in a file are in major units, with or without a
 /// decimal point.
-pub fn product_from_file(product: Value) -> Value {
+pub fn deposit_product_from_file(product: Value) -> Value {
     let ledger = product["ledger"].as_u64().and_then(|ledger| u32::try_from(ledger).ok());
     match ledger.and_then(Currency::from_number) {
-        Some(currency) => with_decimal_points(product, currency.decimals()),
+        Some(currency) => mark_amounts_as_major_units(product, currency.decimals()),
         None => product,
     }
 }
 
-fn with_decimal_points(value: Value, decimals: u8) -> Value {
+fn mark_amounts_as_major_units(value: Value, decimals: u8) -> Value {
     match value {
         Value::Object(fields) => {
             let fields = fields.into_iter().map(|(name, value)| {
@@ -153,14 +153,14 @@ fn with_decimal_points(value: Value, decimals: u8) -> Value {
                 let value = if is_integer && decimals > 0 && AMOUNT_FIELDS.contains(&name.as_str()) {
                     Value::String(format!("{digits}.{}", "0".repeat(decimals.into())))
                 } else {
-                    with_decimal_points(value, decimals)
+                    mark_amounts_as_major_units(value, decimals)
                 };
                 (name, value)
             });
             Value::Object(fields.collect())
         }
         Value::Array(values) => {
-            values.into_iter().map(|value| with_decimal_points(value, decimals)).collect()
+            values.into_iter().map(|value| mark_amounts_as_major_units(value, decimals)).collect()
         }
         other @ (Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_)) => other,
     }
@@ -276,7 +276,7 @@ fn parse_hold_amount(json: &Json, path: &FieldPath) -> Result<Amount, FieldError
         .ok_or_else(|| path.field_error("must be greater than 0"))
 }
 
-fn parse_level(json: &Json, path: &FieldPath) -> Result<u8, FieldError> {
+fn parse_customer_level(json: &Json, path: &FieldPath) -> Result<u8, FieldError> {
     let level: u16 = parse_integer(json, path)?;
     u8::try_from(level).map_err(|_| path.field_error("must be from 0 to 255"))
 }
@@ -290,7 +290,7 @@ fn parse_customer_record(fields: &ObjectFields) -> Result<CustomerRecord, FieldE
     let state = fields.parse_optional("state", customer_state)?;
     let record = CustomerRecord {
         state: state.unwrap_or(CustomerState::Active),
-        level: fields.parse_optional("level", parse_level)?.unwrap_or_default(),
+        level: fields.parse_optional("level", parse_customer_level)?.unwrap_or_default(),
         ledger: LedgerCode::new(fields.parse_optional("ledger", parse_integer)?.unwrap_or_default()),
         day_max: amount("day_max")?,
         year_max: amount("year_max")?,
@@ -369,10 +369,10 @@ fn parse_signed_amount(json: &Json, path: &FieldPath) -> Result<i128, FieldError
 }
 
 /// Appends the fields of an applied operation for the change feed.
-pub(crate) fn write_agreement(out: &mut String, order: &AgreementOrder, day: BusinessDate) {
+pub(crate) fn write_agreement_fields(out: &mut String, order: &AgreementOrder, day: BusinessDate) {
     if let AgreementAction::Receivable(receivable) = &order.act {
         out.push(',');
-        write_receivable(out, order.act.operation(), order.account_id, receivable);
+        write_receivable_command(out, order.act.operation(), order.account_id, receivable);
         write_date(out, "effective_on", day);
         return;
     }
@@ -414,7 +414,7 @@ pub(crate) fn write_agreement(out: &mut String, order: &AgreementOrder, day: Bus
                 }
             }
         }
-        AgreementAction::Microfinance(action) => write_microfinance(out, action),
+        AgreementAction::Microfinance(action) => write_microfinance_fields(out, action),
         AgreementAction::ClosePeriod { through } => append!(out, ",\"through\":\"{through}\""),
         AgreementAction::ReopenPeriod { from } => append!(out, ",\"from\":\"{from}\""),
         AgreementAction::Collections(order) => {
@@ -458,7 +458,7 @@ mod tests {
         let read = |ledger: u32| {
             let product = serde_json::json!({"ledger": ledger, "annual_rate": "1", "minimum": {"amount": 5}, "whole_units": "10",
                 "overdraft": {"annual_rate": "12", "free": "5000"}, "charges": {"monthly": "5", "opening": "0.5", "free_payments": 3}});
-            super::product_from_file(product).to_string()
+            super::deposit_product_from_file(product).to_string()
         };
         for text in [
             "\"amount\":\"5.00\"",

@@ -12,5 +12,6 @@ pub use fen_book::collections::{
 pub use lists::{CollectionCase, PaymentPromise, WorkList};
 pub use portfolio::{PortfolioQuality, QualityRow, RollRates, RollRow, VintageCurves, VintagePoint};
 pub use queries::{
-    DUE_DAYS_MAX, LoansDueSoonQuery, PAGE_LOANS_MAX, PortfolioQuery, REPORT_MONTHS_MAX, WorkListQuery,
+    DUE_SOON_DAYS_MAX, LOANS_PER_PAGE_MAX, LoansDueSoonQuery, PortfolioQuery, REPORT_MONTHS_MAX,
+    WorkListQuery,
 };

@@ -1,14 +1,14 @@
 //! Parses a line's JSON into an [`ExecCommand`]. An unknown field or a wrong type rejects the entire line.
 
-use super::agreements::{deposit_products, parse_agreement_orders};
+use super::agreements::{parse_agreement_events, parse_deposit_products};
 use super::filters::{parse_account_filter, parse_query_filter};
 use super::line::{
-    JsonField, field_values, only_field_value, parse_batch_field, parse_batch_records, parse_lookup_ids,
+    JsonField, field_values, parse_batch_field, parse_batch_records, parse_lookup_ids, sole_operation_field,
 };
 use super::loans::{LoanEventRequest, business_date, parse_loan_events};
 use super::products;
 use super::records::{
-    AccountEvent, parse_account_event, parse_limit_change, parse_post_or_void_of_chain, parse_transfer,
+    CreateAccountEvent, parse_account_event, parse_chain_resolution, parse_limit_change, parse_transfer,
 };
 use crate::report::Report;
 use crate::terms::parse_booking_date;
@@ -133,30 +133,30 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
         "set_limits" => {
             Ok(ExecCommand::SetLimits(parse_batch_field(fields, "events", EVENTS_MAX, parse_limit_change)?))
         }
-        "post_pending_chains" => parse_posts_or_voids_of_chains(fields, TransferFlags::POST_PENDING_TRANSFER)
+        "post_pending_chains" => parse_chain_resolutions(fields, TransferFlags::POST_PENDING_TRANSFER)
             .map(ExecCommand::PostPendingChains),
-        "void_pending_chains" => parse_posts_or_voids_of_chains(fields, TransferFlags::VOID_PENDING_TRANSFER)
+        "void_pending_chains" => parse_chain_resolutions(fields, TransferFlags::VOID_PENDING_TRANSFER)
             .map(ExecCommand::VoidPendingChains),
         "lookup_accounts" => Ok(ExecCommand::LookupAccounts(parse_lookup_ids(fields, AccountId::new)?)),
         "lookup_transfers" => Ok(ExecCommand::LookupTransfers(parse_lookup_ids(fields, TransferId::new)?)),
         "lookup_positions" => Ok(ExecCommand::LookupPositions(parse_lookup_ids(fields, AccountId::new)?)),
         "get_account_transfers" => {
-            Ok(ExecCommand::AccountTransfers(parse_account_filter(only_field_value(fields, "filter")?)?))
+            Ok(ExecCommand::AccountTransfers(parse_account_filter(sole_operation_field(fields, "filter")?)?))
         }
         "get_account_balances" => {
-            Ok(ExecCommand::AccountBalances(parse_account_filter(only_field_value(fields, "filter")?)?))
+            Ok(ExecCommand::AccountBalances(parse_account_filter(sole_operation_field(fields, "filter")?)?))
         }
         "query_accounts" => {
-            Ok(ExecCommand::QueryAccounts(parse_query_filter(only_field_value(fields, "filter")?)?))
+            Ok(ExecCommand::QueryAccounts(parse_query_filter(sole_operation_field(fields, "filter")?)?))
         }
         "query_transfers" => {
-            Ok(ExecCommand::QueryTransfers(parse_query_filter(only_field_value(fields, "filter")?)?))
+            Ok(ExecCommand::QueryTransfers(parse_query_filter(sole_operation_field(fields, "filter")?)?))
         }
-        "tick" => parse_tick(fields),
+        "tick" => parse_clock_advance(fields),
         "put_product" => products::parse_products(json, fields).map(ExecCommand::PutProducts),
         "day_end" => parse_day_end(fields),
         "lookup_products" => Ok(ExecCommand::LookupProducts(parse_lookup_ids(fields, ProductId::from)?)),
-        "put_deposit_product" => deposit_products(json, fields).map(ExecCommand::PutDepositProducts),
+        "put_deposit_product" => parse_deposit_products(json, fields).map(ExecCommand::PutDepositProducts),
         op => {
             if let Some(report) = Report::parse_request_fields(op, fields) {
                 return report.map(ExecCommand::Report);
@@ -167,7 +167,7 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
                 } else {
                     Ok(ExecCommand::Agreements(
                         operation.name(),
-                        parse_agreement_orders(operation, json, fields)?,
+                        parse_agreement_events(operation, json, fields)?,
                     ))
                 };
             }
@@ -184,7 +184,7 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
 
 fn parse_day_end(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
     let through =
-        parse_booking_date(only_field_value(fields, "through")?, &FieldPath::Root.field("through"))?;
+        parse_booking_date(sole_operation_field(fields, "through")?, &FieldPath::Root.field("through"))?;
     Ok(ExecCommand::DayEnd(business_date(through)))
 }
 
@@ -192,9 +192,9 @@ fn parse_day_end(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
 /// takes two timestamps, so the maximum batch size is halved.
 fn parse_create_accounts(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
     let events = parse_batch_field(fields, "events", EVENTS_MAX, parse_account_event)?;
-    let plain = |event: &AccountEvent| match event {
-        AccountEvent::Plain(account) => Some(*account),
-        AccountEvent::Opening(_) => None,
+    let plain = |event: &CreateAccountEvent| match event {
+        CreateAccountEvent::Plain(account) => Some(*account),
+        CreateAccountEvent::Opening(_) => None,
     };
     if let Some(accounts) = events.iter().map(plain).collect() {
         return Ok(ExecCommand::CreateAccounts(accounts));
@@ -207,7 +207,7 @@ fn parse_create_accounts(fields: &[JsonField]) -> Result<ExecCommand, FieldError
         );
         return Err(FieldPath::Root.field("events").field_error(reason));
     }
-    Ok(ExecCommand::OpenAccounts(events.into_iter().map(AccountEvent::into_opening).collect()))
+    Ok(ExecCommand::OpenAccounts(events.into_iter().map(CreateAccountEvent::into_opening).collect()))
 }
 
 fn parse_create_transfers(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
@@ -222,18 +222,15 @@ fn parse_create_transfers(fields: &[JsonField]) -> Result<ExecCommand, FieldErro
     })
 }
 
-fn parse_posts_or_voids_of_chains(
-    fields: &[JsonField],
-    flags: TransferFlags,
-) -> Result<Vec<ChainEnd>, FieldError> {
+fn parse_chain_resolutions(fields: &[JsonField], flags: TransferFlags) -> Result<Vec<ChainEnd>, FieldError> {
     parse_batch_field(fields, "events", CHAIN_ENDS_MAX, |json, path| {
-        parse_post_or_void_of_chain(json, path, flags)
+        parse_chain_resolution(json, path, flags)
     })
 }
 
-fn parse_tick(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
+fn parse_clock_advance(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
     let path = FieldPath::Root.field("nanoseconds");
-    let nanoseconds: u64 = parse_integer(only_field_value(fields, "nanoseconds")?, &path)?;
+    let nanoseconds: u64 = parse_integer(sole_operation_field(fields, "nanoseconds")?, &path)?;
     if nanoseconds > TIMESTAMP_MAX.get() {
         return Err(path.field_error(format!("exceeds the maximum of {TIMESTAMP_MAX}")));
     }
@@ -243,7 +240,7 @@ fn parse_tick(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agreements::write_agreement;
+    use crate::agreements::write_agreement_fields;
     use crate::loans::{LOAN_OPS, write_loan_command};
     use crate::parse;
     use fen_book::agreement::command::AgreementCommand;
@@ -303,7 +300,7 @@ mod tests {
                 assert_eq!(LoanCommand::decode(&logged.encode()), Ok(logged));
             } else if let ExecCommand::Agreements(_, orders) = command {
                 assert_eq!(orders[0].act.operation(), operation);
-                write_agreement(&mut feed, &orders[0], BusinessDate::default());
+                write_agreement_fields(&mut feed, &orders[0], BusinessDate::default());
                 let logged = AgreementCommand::Orders(orders);
                 assert_eq!(AgreementCommand::decode(&logged.encode()), Ok(logged));
             }

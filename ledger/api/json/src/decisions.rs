@@ -23,15 +23,15 @@ pub(crate) fn parse_credit_decision(fields: &ObjectFields) -> Result<CreditDecis
         features: fields.parse_required("features", parse_hash)?,
         hash: fields.parse_required("hash", parse_hash)?,
         outcome: fields.parse_required("decision", |json, path| {
-            parse_choice(json, path, DecisionOutcome::ALL, DecisionOutcome::name)
+            parse_enum_variant(json, path, DecisionOutcome::ALL, DecisionOutcome::name)
         })?,
         cause: fields
             .parse_optional("cause", |json, path| {
-                parse_choice(json, path, DecisionCause::ALL, DecisionCause::name)
+                parse_enum_variant(json, path, DecisionCause::ALL, DecisionCause::name)
             })?
             .unwrap_or(DecisionCause::Score),
         scale: fields.parse_required("scale", |json, path| {
-            parse_choice(json, path, ScoreScale::ALL, ScoreScale::name)
+            parse_enum_variant(json, path, ScoreScale::ALL, ScoreScale::name)
         })?,
         score: fields.parse_required("score", parse_score)?,
         ledger: LedgerCode::new(fields.parse_required("ledger", parse_integer)?),
@@ -39,13 +39,13 @@ pub(crate) fn parse_credit_decision(fields: &ObjectFields) -> Result<CreditDecis
         limit: amount("limit")?,
         annual_rate: fields.parse_optional("annual_rate", parse_percent)?,
         periods: fields.parse_optional("periods", parse_integer)?,
-        shared: fields.parse_optional("shared", parse_shared_records)?.unwrap_or_default(),
+        shared: fields.parse_optional("shared", parse_consented_records)?.unwrap_or_default(),
         sandbox: fields.parse_optional("sandbox", parse_model_trial_limits)?,
     })
 }
 
 /// Parses one of a fixed set of names.
-fn parse_choice<T: Copy>(
+fn parse_enum_variant<T: Copy>(
     json: &Json,
     path: &FieldPath,
     variants: &[T],
@@ -80,7 +80,7 @@ fn parse_score(json: &Json, path: &FieldPath) -> Result<Score, FieldError> {
         .map_err(|()| path.field_error(format!("'{digits}' is not a decimal with at most 10 places")))
 }
 
-fn parse_shared_records(json: &Json, path: &FieldPath) -> Result<Vec<SharedRecord>, FieldError> {
+fn parse_consented_records(json: &Json, path: &FieldPath) -> Result<Vec<SharedRecord>, FieldError> {
     let records = expect_list(json, path)?;
     if records.len() > SHARED_MAX {
         return Err(

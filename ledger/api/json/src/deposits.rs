@@ -71,7 +71,8 @@ pub fn parse_deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
         opened_on,
         through: opened_on,
         closed_on,
-        movements: fields.parse_required("movements", |json, path| parse_movements(json, path, currency))?,
+        movements: fields
+            .parse_required("movements", |json, path| parse_balance_movements(json, path, currency))?,
         terms,
     };
     // The closing or maturity date determines how long the deposit earns interest.
@@ -133,9 +134,9 @@ pub(crate) fn parse_deposit_terms(
             .flatten(),
         overdraft,
         withholding: taxes.next(),
-        term: fields.parse_optional("term", parse_term)?,
+        term: fields.parse_optional("term", parse_deposit_duration)?,
         early,
-        after_maturity: fields.parse_optional("after_maturity", parse_after_maturity)?,
+        after_maturity: fields.parse_optional("after_maturity", parse_post_maturity_terms)?,
         backdated: fields.parse_optional("backdated", backdated)?.unwrap_or(Backdated::Rebook),
         further_taxes: taxes.collect(),
         charged_overdraft: charged_overdraft.unwrap_or(ChargedOverdraft::BeyondFree),
@@ -154,7 +155,11 @@ fn default_day_count(balance: BalanceRule) -> Counting {
     }
 }
 
-fn parse_movements(json: &Json, path: &FieldPath, currency: Currency) -> Result<Vec<Movement>, FieldError> {
+fn parse_balance_movements(
+    json: &Json,
+    path: &FieldPath,
+    currency: Currency,
+) -> Result<Vec<Movement>, FieldError> {
     parse_each(json, path, |json, path| {
         let fields = ObjectFields::from_json(json, path, &["on", "amount", "booked_on"])?;
         Ok(Movement {
@@ -381,7 +386,7 @@ fn parse_withholding(
     Ok(Withholding { percent: fields.parse_required("percent", parse_percent)?, mode, to })
 }
 
-fn parse_term(json: &Json, path: &FieldPath) -> Result<Term, FieldError> {
+fn parse_deposit_duration(json: &Json, path: &FieldPath) -> Result<Term, FieldError> {
     let fields = ObjectFields::from_json(json, path, &["months", "matures_on"])?;
     match (fields.parse_optional("months", parse_integer)?, fields.parse_optional("matures_on", parse_date)?)
     {
@@ -425,7 +430,7 @@ fn parse_early_withdrawal(
     Ok((early, held_rates))
 }
 
-fn parse_after_maturity(json: &Json, path: &FieldPath) -> Result<AfterMaturity, FieldError> {
+fn parse_post_maturity_terms(json: &Json, path: &FieldPath) -> Result<AfterMaturity, FieldError> {
     let fields = ObjectFields::from_json(json, path, &["annual_rate", "on"])?;
     Ok(AfterMaturity {
         annual_rate: fields.parse_required("annual_rate", parse_annual_rate)?,

@@ -274,7 +274,7 @@ fn number_text<'j>(json: &'j Json<'_>, path: &FieldPath) -> Result<&'j str, Fiel
 }
 
 fn parse_decimal_integer(digits: &str, max: u128) -> Result<u128, IntegerError> {
-    if let Some(value) = decimal_value(digits).filter(|value| *value <= max) {
+    if let Some(value) = decimal_digits_to_u128(digits).filter(|value| *value <= max) {
         return Ok(value);
     }
     if digits.is_empty() {
@@ -293,7 +293,7 @@ fn parse_decimal_integer(digits: &str, max: u128) -> Result<u128, IntegerError> 
 
 /// Returns the value of one or more decimal digits, or `None` for other text or on overflow. Groups of 19 digits are
 /// added in 64 bits, which is several times as fast as [`str::parse`] for `u128`.
-fn decimal_value(digits: &str) -> Option<u128> {
+fn decimal_digits_to_u128(digits: &str) -> Option<u128> {
     let mut groups = digits.as_bytes().rchunks(19).rev().map(|group| {
         let add_digit =
             |value: u64, byte: &u8| byte.is_ascii_digit().then(|| value * 10 + u64::from(byte - b'0'));
@@ -374,7 +374,7 @@ mod tests {
         for length in 0..60 {
             for (fill, last) in [("9", "9"), ("0", "7"), ("3", "4"), ("1", "x"), ("1", "")] {
                 let digits = fill.repeat(length) + last;
-                assert_eq!(decimal_value(&digits), digits.parse().ok(), "{digits}");
+                assert_eq!(decimal_digits_to_u128(&digits), digits.parse().ok(), "{digits}");
             }
         }
     }

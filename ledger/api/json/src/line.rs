@@ -29,7 +29,7 @@ pub(crate) fn field_values<'j, 'a, const N: usize>(
 }
 
 /// Returns the value of an op's only field other than `op`.
-pub(crate) fn only_field_value<'j, 'a>(
+pub(crate) fn sole_operation_field<'j, 'a>(
     fields: &'j [JsonField<'a>],
     name: &'static str,
 ) -> Result<&'j Json<'a>, FieldError> {
@@ -44,7 +44,7 @@ pub(crate) fn parse_batch_field<T>(
     count_max: usize,
     read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Vec<T>, FieldError> {
-    parse_batch_records(only_field_value(fields, name)?, name, count_max, read)
+    parse_batch_records(sole_operation_field(fields, name)?, name, count_max, read)
 }
 
 /// Parses the records of a batch from a value that has already been looked up.

@@ -64,7 +64,7 @@ responses! {
 }
 
 /// Returns the ids of a loan, its product and its account, by which a caller's grants are checked.
-fn authorization_ids(book: &Book, loan_id: LoanId) -> Option<[String; 3]> {
+fn loan_authorization_ids(book: &Book, loan_id: LoanId) -> Option<[String; 3]> {
     let loan = book.loans().loan(loan_id, book.accounts())?;
     Some([loan.id.to_string(), loan.product_id.to_string(), loan.account_id.to_string()])
 }
@@ -105,7 +105,7 @@ impl ReportRequest for PayoffQuoteRequest {
 impl PayoffQuoteRequest {
     /// Computes the quote. Returns `None` if the book does not hold the loan.
     pub fn compute_quote(&self, book: &Book) -> Option<LoanQuoteResponse> {
-        let [id, product_id, account_id] = authorization_ids(book, self.loan_id)?;
+        let [id, product_id, account_id] = loan_authorization_ids(book, self.loan_id)?;
         let today = book.loans().business_date().and_then(|date| Day::from_number(date.get()));
         let result = book.loans().quote_payoff(self.loan_id, self.on, book.accounts());
         let quote = result.ok();
@@ -170,7 +170,7 @@ impl ReportRequest for ReschedulePreviewRequest {
 impl ReschedulePreviewRequest {
     /// Computes the preview. Returns `None` if the book does not hold the loan.
     pub fn compute_preview(&self, book: &Book) -> Option<LoanPreviewResponse> {
-        let [id, product_id, account_id] = authorization_ids(book, self.loan_id)?;
+        let [id, product_id, account_id] = loan_authorization_ids(book, self.loan_id)?;
         let result = book.preview_reschedule(self.loan_id, self.change, self.effective_on);
         let loan = result.as_ref().ok().map(LoanResponse::from);
         Some(LoanPreviewResponse { id, product_id, account_id, status: status_name_of_result(&result), loan })

@@ -146,13 +146,13 @@ responses! {
         days_past_due: u32 = loan.standing.days_past_due,
         class: String as LoanClass = loan.standing.class.name().to_owned(),
         /// The due date of the first unpaid instalment due today or later.
-        next_due_on: Option<String> as date = next_unpaid_row(loan).map(|row| row.due_on.to_string()),
-        next_due: Option<MinorUnits> = next_unpaid_row(loan).map(|row| row.outstanding().total().to_response()),
+        next_due_on: Option<String> as date = next_unpaid_instalment(loan).map(|row| row.due_on.to_string()),
+        next_due: Option<MinorUnits> = next_unpaid_instalment(loan).map(|row| row.outstanding().total().to_response()),
     }
 }
 
 /// Returns the first unpaid instalment due today or later.
-fn next_unpaid_row(loan: &LoanView) -> Option<&Row> {
+fn next_unpaid_instalment(loan: &LoanView) -> Option<&Row> {
     loan.rows.iter().find(|row| row.due_on >= loan.as_of && row.outstanding().total() > Money::ZERO)
 }
 

@@ -4,7 +4,7 @@
 use crate::line::{JsonField, parse_events};
 use crate::terms::{
     ObjectFields, PRODUCT_TERM_FIELDS, parse_booking_date, parse_date, parse_percent, parse_period,
-    specified_terms,
+    parse_specified_terms,
 };
 use crate::write::{append, write_date};
 use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_integer, parse_minor_units, parse_string};
@@ -35,7 +35,7 @@ pub fn parse_loan_events(
     fields: &[JsonField],
 ) -> Result<Vec<LoanEventRequest>, FieldError> {
     let op = WriteOperation::from_name(op)
-        .ok_or_else(|| FieldPath::Root.field("op").field_error(NOT_A_LOAN_EVENT))?;
+        .ok_or_else(|| FieldPath::Root.field("op").field_error(NOT_A_LOAN_EVENT_MESSAGE))?;
     let has_terms = matches!(op, WriteOperation::OpenLine | WriteOperation::Disburse);
     let terms: &[&str] = if has_terms { &PRODUCT_TERM_FIELDS } else { &[] };
     let known = [&["op"], op.spec().area.common_fields(), op.spec().fields, terms].concat();
@@ -46,19 +46,19 @@ pub fn parse_loan_events(
     })
 }
 
-const NOT_A_LOAN_EVENT: &str = "is not a loan event";
+const NOT_A_LOAN_EVENT_MESSAGE: &str = "is not a loan event";
 
 fn parse_loan_event(op: WriteOperation, fields: &ObjectFields) -> Result<LoanEventRequest, FieldError> {
     Ok(LoanEventRequest {
         id: fields.parse_optional("id", id)?.unwrap_or_default(),
         loan_id: fields.parse_optional("loan_id", id)?,
         effective_on: fields.parse_optional("effective_on", parse_booking_date)?,
-        action: parse_action(op, fields)?,
+        action: parse_loan_action(op, fields)?,
     })
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
-fn parse_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction, FieldError> {
+fn parse_loan_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction, FieldError> {
     let account_id = fields.parse_optional("account_id", id)?.map(AccountId::new).unwrap_or_default();
     let read: fn(&Json, &FieldPath) -> Result<u128, FieldError> =
         if op == WriteOperation::Repay { parse_money_or_due } else { parse_minor_units };
@@ -106,14 +106,14 @@ fn parse_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction,
             }
         }
         WriteOperation::WaiveDebt => {
-            LoanAction::WaiveDebt { kind: fields.parse_required("kind", parse_debt_kind)?, amount }
+            LoanAction::WaiveDebt { kind: fields.parse_required("kind", parse_waived_debt_kind)?, amount }
         }
         // An omitted amount must not forgive the whole loan.
         WriteOperation::SettleLoan => LoanAction::Settle {
             account_id,
             amount: Amount::new(fields.parse_required("amount", parse_minor_units)?),
         },
-        _ => return Err(fields.path_of("op").field_error(NOT_A_LOAN_EVENT)),
+        _ => return Err(fields.path_of("op").field_error(NOT_A_LOAN_EVENT_MESSAGE)),
     })
 }
 
@@ -132,7 +132,7 @@ fn parse_loan_opening(
         product_id: fields.parse_optional("product_id", id)?.unwrap_or_default(),
         account_id,
         amount,
-        terms: specified_terms(fields, None)?,
+        terms: parse_specified_terms(fields, None)?,
         facts: Facts {
             decision: fields.parse_optional("decision", id)?.unwrap_or_default(),
             model_version: fields.parse_optional("model_version", parse_integer)?.unwrap_or_default(),
@@ -181,7 +181,7 @@ fn parse_charge_kind(json: &Json, path: &FieldPath) -> Result<ChargeKind, FieldE
     }
 }
 
-fn parse_debt_kind(json: &Json, path: &FieldPath) -> Result<WaivedDebtKind, FieldError> {
+fn parse_waived_debt_kind(json: &Json, path: &FieldPath) -> Result<WaivedDebtKind, FieldError> {
     let name = parse_string(json, path)?;
     let kind = WaivedDebtKind::ALL.into_iter().find(|kind| kind.name() == name);
     kind.ok_or_else(|| path.field_error("must be interest or principal"))

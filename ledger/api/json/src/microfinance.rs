@@ -4,7 +4,7 @@
 mod operations;
 mod views;
 
-pub(crate) use operations::{parse_microfinance_action, write_microfinance};
+pub(crate) use operations::{parse_microfinance_action, write_microfinance_fields};
 pub use views::{
     AccountSecurityResponse, CollateralResponse, GuaranteeResponse, LoanSecurityResponse, PledgeResponse,
     TakingsLoanResponse, ValuationResponse,

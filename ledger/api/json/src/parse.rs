@@ -47,9 +47,9 @@ impl SyntaxError {
 
 /// The maximum length of a list in a request. It is above the limit of every command, so that a batch that is
 /// moderately too long is reported with its field and its exact limit.
-const REQUEST_LIST_MAX: usize = 1 << 16;
+const REQUEST_LIST_LENGTH_MAX: usize = 1 << 16;
 /// The maximum number of values in a request. A full batch of transfers has about 200,000.
-const REQUEST_VALUES_MAX: usize = 1 << 20;
+const REQUEST_JSON_VALUES_MAX: usize = 1 << 20;
 
 /// Parses exactly one value, followed only by whitespace.
 pub fn parse(text: &str) -> Result<Json<'_>, SyntaxError> {
@@ -68,8 +68,8 @@ pub fn parse_request(text: &str) -> Result<Json<'_>, SyntaxError> {
     parse_document(TextCursor {
         text,
         offset: 0,
-        list_max: REQUEST_LIST_MAX,
-        values_left: REQUEST_VALUES_MAX,
+        list_max: REQUEST_LIST_LENGTH_MAX,
+        values_left: REQUEST_JSON_VALUES_MAX,
         last_field_count: 0,
     })
 }
@@ -277,7 +277,7 @@ impl<'a> TextCursor<'a> {
                     self.offset += 1;
                     return Ok(Cow::Borrowed(text));
                 }
-                Some(b'\\') => return self.escaped_string(start),
+                Some(b'\\') => return self.parse_escaped_string(start),
                 Some(0..=31) => {
                     return Err(self.syntax_error("a control character in a string must be escaped"));
                 }
@@ -286,7 +286,7 @@ impl<'a> TextCursor<'a> {
         }
     }
 
-    fn escaped_string(&mut self, start: usize) -> Result<Cow<'a, str>, SyntaxError> {
+    fn parse_escaped_string(&mut self, start: usize) -> Result<Cow<'a, str>, SyntaxError> {
         let mut text = String::from(&self.text[start..self.offset]);
         let mut copied = self.offset;
         loop {
@@ -442,12 +442,12 @@ mod tests {
     #[test]
     fn oversized_request_is_rejected_before_its_end() {
         let list = |element: &str, count: usize| format!("[{}]", vec![element; count].join(","));
-        assert!(parse_request(&list("{}", REQUEST_LIST_MAX)).is_ok());
-        let long = list("{}", 2 * REQUEST_LIST_MAX);
-        assert_eq!(parse_request(&long).unwrap_err().column, 3 * REQUEST_LIST_MAX + 2);
+        assert!(parse_request(&list("{}", REQUEST_LIST_LENGTH_MAX)).is_ok());
+        let long = list("{}", 2 * REQUEST_LIST_LENGTH_MAX);
+        assert_eq!(parse_request(&long).unwrap_err().column, 3 * REQUEST_LIST_LENGTH_MAX + 2);
         assert!(parse(&long).is_ok());
-        let nested = list(&list("0", REQUEST_LIST_MAX), 16);
-        assert!(parse_request(&nested).unwrap_err().message.contains(&REQUEST_VALUES_MAX.to_string()));
+        let nested = list(&list("0", REQUEST_LIST_LENGTH_MAX), 16);
+        assert!(parse_request(&nested).unwrap_err().message.contains(&REQUEST_JSON_VALUES_MAX.to_string()));
     }
 
     #[test]

@@ -66,7 +66,7 @@ impl ProductResponse {
         let names = |source: TermSource| -> Vec<&str> {
             terms.iter().filter(|term| term.source == source).map(|term| term.name).collect()
         };
-        let mut fields = put_product_fields(&self.product);
+        let mut fields = product_definition_fields(&self.product);
         fields.insert("product_version".to_owned(), json!(self.version));
         fields.insert("defaults".to_owned(), json!(names(TermSource::Default)));
         fields.insert("left_to_loans".to_owned(), json!(names(TermSource::Loan)));
@@ -81,7 +81,7 @@ impl JsonResponse for ProductResponse {
 }
 
 /// Returns the `put_product` fields that recreate the product.
-pub fn put_product_fields(product: &Product) -> Map<String, Value> {
+pub fn product_definition_fields(product: &Product) -> Map<String, Value> {
     let identity = [("id", json!(product.id.to_string())), ("ledger", json!(product.ledger.get()))];
     let product_terms =
         list_product_terms(product).into_iter().filter(|term| term.source != TermSource::Loan);
@@ -179,10 +179,10 @@ fn product_rule_fields(product: &Product) -> Vec<(&'static str, Option<Value>)> 
         ("write_off_after_days", count(product.write_off_days)),
         ("stopped", Some(json!(product.is_stopped))),
         ("limits", limits_json(&product.limits)),
-        ("watch", Some(watch_period_json(product.watch.unwrap_or_default()))),
+        ("watch", Some(observation_period_json(product.watch.unwrap_or_default()))),
     ];
     rules.extend(classification_rule_fields(&product.classes));
-    rules.extend(third_party_rules(product));
+    rules.extend(funder_and_subsidy_fields(product));
     rules.extend(crate::pricing::pricing_rule_fields(&product.pricing));
     rules
 }
@@ -212,7 +212,7 @@ fn classification_rule_fields(classes: &Classes) -> [(&'static str, Option<Value
 }
 
 /// Returns the rules for funders, subsidy and compensation. An unset rule is `None`.
-fn third_party_rules(product: &Product) -> [(&'static str, Option<Value>); 3] {
+fn funder_and_subsidy_fields(product: &Product) -> [(&'static str, Option<Value>); 3] {
     let funders: Vec<Value> = (product.funders.iter())
         .map(|funder| json!({"id": funder.id.to_string(), "share": percent_json(funder.share)}))
         .collect();
@@ -238,7 +238,7 @@ fn third_party_rules(product: &Product) -> [(&'static str, Option<Value>); 3] {
     ]
 }
 
-fn watch_period_json(watch: Watch) -> Value {
+fn observation_period_json(watch: Watch) -> Value {
     json!({"months": watch.months, "class": watch.class.name(), "stage": watch.stage})
 }
 
@@ -337,7 +337,11 @@ mod tests {
                 "compensation": {"party": "2", "share": "80"}}),
         ] {
             let product = parse_test_product(&fields);
-            assert_eq!(parse_test_product(&Value::Object(put_product_fields(&product))), product, "{fields}");
+            assert_eq!(
+                parse_test_product(&Value::Object(product_definition_fields(&product))),
+                product,
+                "{fields}"
+            );
         }
     }
 

@@ -1,6 +1,6 @@
 //! Reads products from values that another parser has produced, such as the contents of a TOML file.
 
-use crate::agreements::deposit_products;
+use crate::agreements::parse_deposit_products;
 use crate::products::parse_products;
 use crate::{FieldError, FieldPath, Json};
 use fen_book::deposit::product::DepositProduct;
@@ -14,7 +14,7 @@ pub fn read_product(fields: &Value) -> Result<Product, FieldError> {
 
 /// Reads a deposit product from the fields of `put_deposit_product`.
 pub fn read_deposit_product(fields: &Value) -> Result<DepositProduct, FieldError> {
-    read_single_product(fields, |json| deposit_products(json, &[]))
+    read_single_product(fields, |json| parse_deposit_products(json, &[]))
 }
 
 fn read_single_product<T>(

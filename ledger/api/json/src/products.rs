@@ -4,8 +4,8 @@ use super::loans::parse_advance_allocation;
 use crate::fields::parse_each;
 use crate::line::{JsonField, parse_events};
 use crate::terms::{
-    ObjectFields, PRODUCT_TERM_FIELDS, choices, parse_date, parse_days, parse_minor_units, parse_percent,
-    specified_terms,
+    ObjectFields, PRODUCT_TERM_FIELDS, choices, parse_date, parse_date_list, parse_minor_units,
+    parse_percent, parse_specified_terms,
 };
 use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_integer, parse_string};
 use fen_book::LedgerCode;
@@ -80,7 +80,7 @@ fn parse_loan_product(json: &Json, path: &FieldPath) -> Result<Product, FieldErr
     Ok(Product {
         id: fields.parse_optional("id", id)?.unwrap_or_default(),
         ledger: LedgerCode::new(ledger),
-        terms: specified_terms(&fields, currency)?,
+        terms: parse_specified_terms(&fields, currency)?,
         amount: band("amount_min", "amount_max")?,
         periods: Band {
             min: fields.parse_optional("periods_min", parse_integer)?,
@@ -90,14 +90,14 @@ fn parse_loan_product(json: &Json, path: &FieldPath) -> Result<Product, FieldErr
             min: fields.parse_optional("rate_min", parse_percent)?,
             max: fields.parse_optional("rate_max", parse_percent)?,
         },
-        rate_per: fields.parse_optional("rate_per", read_rate_per)?,
+        rate_per: fields.parse_optional("rate_per", parse_rate_basis)?,
         allocation: fields.parse_optional("allocation", parse_allocation)?.unwrap_or_default(),
         in_advance: fields.parse_optional("in_advance", parse_advance_allocation)?.unwrap_or_default(),
         prepayment: fields.parse_optional("prepayment", prepayment)?.unwrap_or_default(),
         interest_on: fields.parse_optional("interest_on", parse_interest_basis)?.unwrap_or_default(),
         settlement_day: parse_settlement_day(&fields)?,
         down_payment_from: fields
-            .parse_optional("down_payment_from", parse_down_payment_from)?
+            .parse_optional("down_payment_from", parse_down_payment_source)?
             .unwrap_or_default(),
         penalty_multiple: fields
             .parse_optional("penalty_multiple", parse_percent)?
@@ -115,7 +115,7 @@ fn parse_loan_product(json: &Json, path: &FieldPath) -> Result<Product, FieldErr
             .unwrap_or_default(),
         holidays: fields.parse_optional("holidays", parse_holidays)?.map(Arc::new),
         draws_max: fields.parse_optional("draws_max", parse_integer)?,
-        line: fields.parse_optional("line", parse_line_kind)?.unwrap_or_default(),
+        line: fields.parse_optional("line", parse_credit_line_kind)?.unwrap_or_default(),
         write_off_days: fields.parse_optional("write_off_after_days", parse_integer)?,
         subsidy: fields
             .parse_optional("subsidy", |json, path| parse_interest_subsidy(json, path, currency))?,
@@ -123,13 +123,15 @@ fn parse_loan_product(json: &Json, path: &FieldPath) -> Result<Product, FieldErr
             .parse_optional("compensation", |json, path| parse_loss_compensation(json, path, currency))?,
         // An explicit default is normalised to `None`, so that a product returned term by term parses to the
         // same product.
-        watch: fields.parse_optional("watch", parse_watch_period)?.filter(|watch| *watch != Watch::default()),
+        watch: fields
+            .parse_optional("watch", parse_observation_period)?
+            .filter(|watch| *watch != Watch::default()),
         pricing: crate::pricing::parse_pricing(&fields)?,
     })
 }
 
 /// Parses the classification that applies to a re-amortised loan.
-fn parse_watch_period(json: &Json, path: &FieldPath) -> Result<Watch, FieldError> {
+fn parse_observation_period(json: &Json, path: &FieldPath) -> Result<Watch, FieldError> {
     let fields = ObjectFields::from_json(json, path, &["months", "class", "stage"])?;
     let defaults = Watch::default();
     let class = |json: &Json, path: &FieldPath| {
@@ -175,13 +177,13 @@ pub const fn rate_period_name(basis: RateBasis) -> &'static str {
 }
 
 /// Parses the period that `rate_min` and `rate_max` refer to.
-fn read_rate_per(json: &Json, path: &FieldPath) -> Result<RateBasis, FieldError> {
+fn parse_rate_basis(json: &Json, path: &FieldPath) -> Result<RateBasis, FieldError> {
     let name = parse_string(json, path)?;
     let known = RateBasis::ALL.iter().copied().find(|basis| rate_period_name(*basis) == name);
     known.ok_or_else(|| path.field_error("must be year or day"))
 }
 
-fn parse_down_payment_from(json: &Json, path: &FieldPath) -> Result<DownPaymentFrom, FieldError> {
+fn parse_down_payment_source(json: &Json, path: &FieldPath) -> Result<DownPaymentFrom, FieldError> {
     DownPaymentFrom::from_name(parse_string(json, path)?)
         .ok_or_else(|| path.field_error("must be repayment or draw"))
 }
@@ -224,12 +226,12 @@ fn parse_holidays(json: &Json, path: &FieldPath) -> Result<Holidays, FieldError>
         weekend: fields
             .parse_optional("weekend", |json, path| parse_each(json, path, weekday))?
             .unwrap_or_default(),
-        days_off: fields.parse_optional("days", parse_days)?.unwrap_or_default(),
-        working_days: fields.parse_optional("working_days", parse_days)?.unwrap_or_default(),
+        days_off: fields.parse_optional("days", parse_date_list)?.unwrap_or_default(),
+        working_days: fields.parse_optional("working_days", parse_date_list)?.unwrap_or_default(),
     })
 }
 
-fn parse_line_kind(json: &Json, path: &FieldPath) -> Result<LineKind, FieldError> {
+fn parse_credit_line_kind(json: &Json, path: &FieldPath) -> Result<LineKind, FieldError> {
     LineKind::from_name(parse_string(json, path)?)
         .ok_or_else(|| path.field_error("must be revolving or closed_end"))
 }

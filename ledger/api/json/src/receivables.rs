@@ -88,7 +88,7 @@ fn format_late_payment_fields(late: LateTerms) -> String {
 }
 
 /// Writes a command's `op` name, followed by its fields.
-pub(crate) fn write_receivable(
+pub(crate) fn write_receivable_command(
     out: &mut String,
     op: WriteOperation,
     debtor: AccountId,

@@ -11,14 +11,14 @@ use fen_book::{
 
 /// An event of `create_accounts`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum AccountEvent {
+pub enum CreateAccountEvent {
     /// An account without a limit or an opening balance.
     Plain(Account),
     /// An account with a limit, an opening balance, or both.
     Opening(AccountOpening),
 }
 
-impl AccountEvent {
+impl CreateAccountEvent {
     /// Converts the event to an opening, for a batch in which other events have a limit or an opening
     /// balance.
     pub fn into_opening(self) -> AccountOpening {
@@ -30,7 +30,7 @@ impl AccountEvent {
 }
 
 /// Parses an event of `create_accounts`.
-pub fn parse_account_event(json: &Json, path: &FieldPath) -> Result<AccountEvent, FieldError> {
+pub fn parse_account_event(json: &Json, path: &FieldPath) -> Result<CreateAccountEvent, FieldError> {
     let (mut opening, mut is_plain) = (AccountOpening::default(), true);
     read_fields!(json, path, {
         "id" => opening.account.id,
@@ -56,7 +56,11 @@ pub fn parse_account_event(json: &Json, path: &FieldPath) -> Result<AccountEvent
             parse_opening_balance(json, at, opening)?
         },
     });
-    Ok(if is_plain { AccountEvent::Plain(opening.account) } else { AccountEvent::Opening(opening) })
+    Ok(if is_plain {
+        CreateAccountEvent::Plain(opening.account)
+    } else {
+        CreateAccountEvent::Opening(opening)
+    })
 }
 
 fn parse_opening_balance(
@@ -110,7 +114,7 @@ pub fn parse_limit_change(json: &Json, path: &FieldPath) -> Result<LimitChange, 
 }
 
 /// Parses an event of `post_pending_chains` or `void_pending_chains`.
-pub fn parse_post_or_void_of_chain(
+pub fn parse_chain_resolution(
     json: &Json,
     path: &FieldPath,
     flags: TransferFlags,

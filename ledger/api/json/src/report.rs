@@ -11,7 +11,7 @@ mod search;
 mod statement;
 
 pub use crate::report_request::{QueryParameter, ReportParameters};
-pub use portfolio::{PortfolioResponse, format_portfolio, portfolio_with_models};
+pub use portfolio::{PortfolioResponse, format_portfolio, format_portfolio_with_models};
 pub use queries::{Report, ReportResults, ReportRoute, ReportSubject, TypedReportQuery, report_query};
 pub use search::{
     AccountPageResponse, TransferPageResponse, TurnoversResponse, format_account_page, format_transfer_page,

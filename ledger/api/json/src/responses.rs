@@ -224,7 +224,7 @@ pub fn string_schema(kind: &str) -> Value {
 }
 
 /// Replaces the strings of a field's schema with those of the given kind, if one is given.
-pub(crate) fn with_string_kind(mut schema: Value, kind: &str) -> Value {
+pub(crate) fn override_string_schema(mut schema: Value, kind: &str) -> Value {
     if kind.is_empty() {
         schema
     } else if let Some(items) = schema.get_mut("items") {
@@ -309,7 +309,7 @@ macro_rules! responses {
                 let schema = $crate::responses::object_schema([$((
                     stringify!($field),
                     concat!($($words),*),
-                    $crate::responses::with_string_kind(
+                    $crate::responses::override_string_schema(
                         <$type as $crate::responses::HasSchema>::schema(),
                         concat!($(stringify!($kind))?),
                     ),

@@ -92,7 +92,7 @@ pub const PRODUCT_TERM_FIELDS: [&str; 15] = [
 
 /// Parses the fields of [`PRODUCT_TERM_FIELDS`] that an object specifies. Money is in minor units here. An
 /// amount with a decimal point can only mean major units, and is parsed that way if the currency is known.
-pub fn specified_terms(
+pub fn parse_specified_terms(
     fields: &ObjectFields,
     currency: Option<Currency>,
 ) -> Result<SpecifiedTerms, FieldError> {
@@ -106,7 +106,7 @@ pub fn specified_terms(
         periods: fields.parse_optional("periods", parse_integer)?,
         period: fields.parse_optional("period", parse_period)?,
         first_due_on: fields.parse_optional("first_due_on", parse_date)?,
-        due_dates: fields.parse_optional("due_dates", parse_days)?,
+        due_dates: fields.parse_optional("due_dates", parse_date_list)?,
         amortisation: fields.parse_optional("amortisation", amortisation)?,
         interest: fields.parse_optional("interest", interest)?,
         accrual: fields.parse_optional("interest_accrual", accrual)?,
@@ -292,7 +292,7 @@ fn parse_rate(fields: &ObjectFields) -> Result<Rate, FieldError> {
 
 fn parse_instalment_timing(fields: &ObjectFields) -> Result<Timing, FieldError> {
     let period = fields.parse_optional("period", parse_period)?;
-    let Some(due_dates) = fields.parse_optional("due_dates", parse_days)? else {
+    let Some(due_dates) = fields.parse_optional("due_dates", parse_date_list)? else {
         let periods = fields.parse_required("periods", parse_integer)?;
         let period = period.ok_or_else(|| fields.path.field("period").field_error("is missing"))?;
         return Ok(Timing::Regular {
@@ -316,7 +316,7 @@ fn parse_instalment_timing(fields: &ObjectFields) -> Result<Timing, FieldError> 
     Ok(Timing::Dates { due_dates, period })
 }
 
-pub(crate) fn parse_days(json: &Json, at: &FieldPath) -> Result<Vec<Day>, FieldError> {
+pub(crate) fn parse_date_list(json: &Json, at: &FieldPath) -> Result<Vec<Day>, FieldError> {
     parse_each(json, at, parse_date)
 }
 

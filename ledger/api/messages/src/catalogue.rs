@@ -17,7 +17,7 @@ pub type MessageArguments<'a> = [(&'a str, &'a dyn Display)];
 
 /// Whether every message is replaced with its id and its arguments. Tests set the variable in a debug build to
 /// show that no behaviour depends on the wording.
-static SHOWS_IDS: LazyLock<bool> =
+static SHOW_IDS_INSTEAD_OF_TEXT: LazyLock<bool> =
     LazyLock::new(|| cfg!(debug_assertions) && std::env::var_os("FEN_TEST_CODES_AS_MESSAGES").is_some());
 
 /// One area in one language.
@@ -54,13 +54,17 @@ impl CatalogueFile {
             let locale: LanguageIdentifier = self.tag.parse().unwrap_or_default();
             let mut bundle = FluentBundle::new_concurrent(vec![locale]);
             bundle.set_use_isolating(false);
-            bundle.add_function("COUNT", fluent_count).expect("the bundle is empty");
+            bundle.add_function("COUNT", fluent_count_function).expect("the bundle is empty");
             bundle.add_resource_overriding(Arc::clone(&resource));
-            let texts = resource_patterns(&resource)
+            let texts = fluent_patterns_by_id(&resource)
                 .into_iter()
                 .filter(|(_, pattern)| pattern_variables(pattern).is_empty())
                 .map(|(id, pattern)| {
-                    let text = if *SHOWS_IDS { id.clone() } else { render_pattern(&bundle, pattern, None) };
+                    let text = if *SHOW_IDS_INSTEAD_OF_TEXT {
+                        id.clone()
+                    } else {
+                        render_pattern(&bundle, pattern, None)
+                    };
                     (id, text)
                 })
                 .collect();
@@ -70,11 +74,11 @@ impl CatalogueFile {
 
     /// Returns every message and attribute with its id, in file order.
     pub(crate) fn patterns(&self) -> Vec<(String, &Pattern<&str>)> {
-        resource_patterns(&self.parsed().resource)
+        fluent_patterns_by_id(&self.parsed().resource)
     }
 }
 
-fn resource_patterns(resource: &FluentResource) -> Vec<(String, &Pattern<&str>)> {
+fn fluent_patterns_by_id(resource: &FluentResource) -> Vec<(String, &Pattern<&str>)> {
     let mut found = Vec::new();
     for entry in resource.entries() {
         let Entry::Message(message) = entry else { continue };
@@ -87,7 +91,7 @@ fn resource_patterns(resource: &FluentResource) -> Vec<(String, &Pattern<&str>)>
 }
 
 /// The Fluent function `COUNT`: converts a formatted count, such as `1,200`, to a number that selects a variant.
-fn fluent_count<'a>(positional: &[FluentValue<'a>], _named: &FluentArgs<'_>) -> FluentValue<'a> {
+fn fluent_count_function<'a>(positional: &[FluentValue<'a>], _named: &FluentArgs<'_>) -> FluentValue<'a> {
     let Some(FluentValue::String(text)) = positional.first() else { return FluentValue::Error };
     text.replace(',', "").parse::<u64>().map_or(FluentValue::None, FluentValue::from)
 }
@@ -110,10 +114,10 @@ pub(crate) fn pattern_variables<'s>(pattern: &Pattern<&'s str>) -> Vec<&'s str> 
         match element {
             PatternElement::TextElement { .. } => {}
             PatternElement::Placeable { expression: Expression::Inline(inline) } => {
-                found.extend(inline_variables(inline));
+                found.extend(inline_expression_variables(inline));
             }
             PatternElement::Placeable { expression: Expression::Select { selector, variants } } => {
-                found.extend(inline_variables(selector));
+                found.extend(inline_expression_variables(selector));
                 found.extend(variants.iter().flat_map(|variant| pattern_variables(&variant.value)));
             }
         }
@@ -121,11 +125,11 @@ pub(crate) fn pattern_variables<'s>(pattern: &Pattern<&'s str>) -> Vec<&'s str> 
     found
 }
 
-fn inline_variables<'s>(inline: &InlineExpression<&'s str>) -> Vec<&'s str> {
+fn inline_expression_variables<'s>(inline: &InlineExpression<&'s str>) -> Vec<&'s str> {
     if let InlineExpression::VariableReference { id } = inline {
         vec![id.name]
     } else if let InlineExpression::FunctionReference { arguments, .. } = inline {
-        arguments.positional.iter().flat_map(inline_variables).collect()
+        arguments.positional.iter().flat_map(inline_expression_variables).collect()
     } else {
         Vec::new()
     }
@@ -140,7 +144,7 @@ pub(crate) fn file_for_message(language: Language, id: &str) -> Option<&'static 
 }
 
 /// Returns the id of the message for a code. Characters that an id cannot contain become hyphens.
-pub(crate) fn code_id(area: &str, code: &str) -> String {
+pub(crate) fn message_id_for_code(area: &str, code: &str) -> String {
     let is_invalid = |character: char| !character.is_ascii_alphanumeric() && character != '_';
     format!("{area}-{}", code.replace(is_invalid, "-"))
 }
@@ -166,7 +170,7 @@ impl Language {
 
     /// Returns the message of an area for a code, such as a status, if this language has one.
     pub fn message_for_code(self, area: &str, code: &str) -> Option<&'static str> {
-        self.find_message(&code_id(area, code))
+        self.find_message(&message_id_for_code(area, code))
     }
 
     /// Returns a message without arguments.
@@ -178,7 +182,7 @@ impl Language {
 
     /// Formats a message with its arguments.
     pub fn format(self, id: &str, arguments: &MessageArguments<'_>) -> String {
-        if *SHOWS_IDS {
+        if *SHOW_IDS_INSTEAD_OF_TEXT {
             let fields: Vec<String> =
                 arguments.iter().map(|(name, value)| format!("{name}={value}")).collect();
             return format!("{id}({})", fields.join(", "));

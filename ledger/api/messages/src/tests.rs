@@ -1,7 +1,9 @@
 //! Checks the catalogue against itself and against the source code of the workspace. `ops/fen` checks the areas
 //! that are keyed by its commands and by the ledger's statuses.
 
-use crate::catalogue::{CatalogueFile, catalogue_files, code_id, file_for_message, pattern_variables};
+use crate::catalogue::{
+    CatalogueFile, catalogue_files, file_for_message, message_id_for_code, pattern_variables,
+};
 use crate::{Language, LocalizableMessage, message_argument_names, message_ids};
 use fluent_bundle::FluentResource;
 use fluent_syntax::ast::{Expression, Pattern, PatternElement};
@@ -11,7 +13,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 /// The areas that are looked up by a code that the source spells out.
-const CODE_AREAS: [&str; 7] =
+const AREAS_LOOKED_UP_BY_CODE: [&str; 7] =
     ["cli-name", "cli-remedy", "cli-status", "customer-state", "error-code", "status", "term"];
 
 /// The Rust files of the other crates: path and text.
@@ -38,7 +40,7 @@ fn read_sources(directory: &Path, found: &mut Vec<(String, String)>) {
 }
 
 /// Returns every run of text between two quotation marks, which includes all simple string literals.
-fn quoted_texts() -> BTreeSet<&'static str> {
+fn source_string_literals() -> BTreeSet<&'static str> {
     SOURCES.iter().flat_map(|(_, text)| text.split('"')).filter(|text| text.len() < 100).collect()
 }
 
@@ -53,7 +55,7 @@ fn consumer_source_dir(area: &str) -> Option<&'static str> {
 }
 
 /// Returns the arguments that a pattern prints, as opposed to those that only select a variant.
-fn printed_arguments<'s>(pattern: &Pattern<&'s str>) -> BTreeSet<&'s str> {
+fn interpolated_arguments<'s>(pattern: &Pattern<&'s str>) -> BTreeSet<&'s str> {
     let is_inline = |element: &&PatternElement<&str>| {
         matches!(element, PatternElement::Placeable { expression: Expression::Inline(_) })
     };
@@ -128,7 +130,7 @@ fn every_language_has_every_id_with_the_same_arguments() {
             files_for_language(language).filter(|file| file.area == area).flat_map(CatalogueFile::patterns);
         patterns
             .map(|(id, pattern)| {
-                (id, [pattern_variables(pattern).into_iter().collect(), printed_arguments(pattern)])
+                (id, [pattern_variables(pattern).into_iter().collect(), interpolated_arguments(pattern)])
             })
             .collect()
     };
@@ -179,11 +181,11 @@ fn every_id_in_the_source_exists_and_receives_its_arguments() {
 
 #[test]
 fn no_id_is_unused() {
-    let quoted = quoted_texts();
+    let quoted = source_string_literals();
     // Normalise source strings like ids: drop a trailing placeholder such as ` {currency}`, and treat
     // underscores as spaces.
     let codes = quoted.iter().map(|text| text.split(" {").next().unwrap());
-    let codes: BTreeSet<String> = codes.map(|code| code_id("", code).replace('_', "-")).collect();
+    let codes: BTreeSet<String> = codes.map(|code| message_id_for_code("", code).replace('_', "-")).collect();
     let is_name_character = |character: char| character.is_alphanumeric() || character == '_';
     let mut unused = Vec::new();
     for file in files_for_language(Language::Chinese) {
@@ -196,7 +198,7 @@ fn no_id_is_unused() {
             let key = &id[file.area.len()..];
             let is_used = if reader.is_some() {
                 fields.contains(key[1..].replace('-', "_").as_str())
-            } else if CODE_AREAS.contains(&file.area) {
+            } else if AREAS_LOOKED_UP_BY_CODE.contains(&file.area) {
                 codes.contains(&key.replace('_', "-"))
             } else {
                 let is_checked_by_fen = ["cli-clap", "help", "terms-remedy"].contains(&file.area);

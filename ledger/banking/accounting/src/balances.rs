@@ -17,7 +17,7 @@ use fen_terms::Day;
 
 /// The key that maps a ledger account to an account of the chart.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum BalanceSource {
+pub enum ChartMappingKey {
     /// The account's code.
     Code(u16),
     /// A loan control account.
@@ -29,13 +29,15 @@ pub enum BalanceSource {
     },
 }
 
-impl BalanceSource {
+impl ChartMappingKey {
     /// Returns the mapping key of an account. A closing account has the key of the control account that it
     /// offsets.
     pub fn from_account(account: &Account) -> Self {
         let (id, code) =
-            internal::offset_control_account(account).unwrap_or((account.id, account.code.get()));
-        Self::from_control_id(id).filter(|_| Self::role_for_code(code).is_some()).unwrap_or(Self::Code(code))
+            internal::control_account_offset_by(account).unwrap_or((account.id, account.code.get()));
+        Self::from_control_id(id)
+            .filter(|_| Self::control_role_for_code(code).is_some())
+            .unwrap_or(Self::Code(code))
     }
 
     /// Returns the key for an id that has the form of a control account id.
@@ -48,7 +50,7 @@ impl BalanceSource {
     }
 
     /// Returns the role of control accounts with this code.
-    pub fn role_for_code(code: u16) -> Option<Role> {
+    pub fn control_role_for_code(code: u16) -> Option<Role> {
         let number = code.checked_sub(CONTROL_CODE)?;
         Role::ALL.iter().find(|role| u16::from(role.number()) == number).copied()
     }
@@ -56,11 +58,11 @@ impl BalanceSource {
 
 /// The totals of the accounts that share a mapping key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct SourceBalance {
+pub struct MappingKeyBalance {
     /// The numeric code of the currency or other asset.
     pub ledger: u32,
     /// The mapping key.
-    pub source: BalanceSource,
+    pub source: ChartMappingKey,
     /// The number of accounts.
     pub accounts: u64,
     /// Total debits and credits.
@@ -74,30 +76,38 @@ pub struct SourceBalance {
 ///
 /// # Errors
 /// May return any [`AccountingError`].
-pub fn source_balances(
+pub fn balances_by_mapping_key(
     books: &dyn Connection,
     as_of: Option<BusinessDate>,
     splits: &dyn Fn(Role) -> bool,
-) -> Result<Vec<SourceBalance>, AccountingError> {
+) -> Result<Vec<MappingKeyBalance>, AccountingError> {
     let mut all = Vec::new();
     for line in books.trial_balance(as_of)? {
-        let role = BalanceSource::role_for_code(line.code).filter(|_| line.role.is_some());
-        if role.is_none_or(|role| !splits(role)) && line.code != internal::CLOSING_CODE {
-            let source = role
-                .map_or(BalanceSource::Code(line.code), |role| BalanceSource::Loans { role, product: None });
+        let role = ChartMappingKey::control_role_for_code(line.code).filter(|_| line.role.is_some());
+        if role.is_none_or(|role| !splits(role)) && line.code != internal::YEAR_END_CLOSING_CODE {
+            let source = role.map_or(ChartMappingKey::Code(line.code), |role| ChartMappingKey::Loans {
+                role,
+                product: None,
+            });
             let sum = DebitsAndCredits { debits: line.debits, credits: line.credits };
             let balances = DebitsAndCredits { debits: line.debit_balances, credits: line.credit_balances };
-            all.push(SourceBalance { ledger: line.ledger, source, accounts: line.accounts, sum, balances });
+            all.push(MappingKeyBalance {
+                ledger: line.ledger,
+                source,
+                accounts: line.accounts,
+                sum,
+                balances,
+            });
             continue;
         }
         for account in accounts_with_code(books, line.ledger, line.code)? {
             let balances = match as_of {
-                Some(date) => opening_and_closing(books, account.id, None, date)?.1,
+                Some(date) => opening_and_closing_balances(books, account.id, None, date)?.1,
                 None => account_balances(&account),
             };
-            let source = BalanceSource::from_account(&account);
+            let source = ChartMappingKey::from_account(&account);
             let sum = posted_debits_and_credits(&balances);
-            all.push(SourceBalance { ledger: line.ledger, source, accounts: 1, sum, balances: sum });
+            all.push(MappingKeyBalance { ledger: line.ledger, source, accounts: 1, sum, balances: sum });
         }
     }
     Ok(all)
@@ -161,7 +171,7 @@ pub fn accounts_page(
 ///
 /// # Errors
 /// May return any [`AccountingError`].
-pub fn opening_and_closing(
+pub fn opening_and_closing_balances(
     books: &dyn Connection,
     account_id: AccountId,
     first: Option<Day>,
@@ -186,7 +196,7 @@ pub fn opening_and_closing(
 }
 
 /// Returns whether a transfer record changes posted balances.
-pub(crate) fn is_posting(transfer: &Transfer) -> bool {
+pub(crate) fn changes_posted_balances(transfer: &Transfer) -> bool {
     let non_posting =
         TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER).with(TransferFlags::EXPIRY);
     !transfer.flags.intersects(non_posting)
@@ -201,25 +211,25 @@ mod tests {
     fn accounts_are_mapped_by_role_or_code() {
         let account = |id, code| Account { id, code: Code::new(code), ..Account::default() };
         let control = account(control_account(101, Role::FeeIncome), CONTROL_CODE + 5);
-        let fee_source = BalanceSource::Loans { role: Role::FeeIncome, product: Some(product_bits(101)) };
-        assert_eq!(BalanceSource::from_account(&control), fee_source);
+        let fee_source = ChartMappingKey::Loans { role: Role::FeeIncome, product: Some(product_bits(101)) };
+        assert_eq!(ChartMappingKey::from_account(&control), fee_source);
         assert_eq!(
-            BalanceSource::from_account(&internal::closing_account(&control)),
+            ChartMappingKey::from_account(&internal::closing_account(&control)),
             fee_source,
             "the closing account has the same mapping key"
         );
         let deposit_control = account(AccountId::new(u128::from(u64::MAX) << 64 | 0x65f0), 9_050);
         assert_eq!(
-            BalanceSource::from_account(&internal::closing_account(&deposit_control)),
-            BalanceSource::Code(9_050)
+            ChartMappingKey::from_account(&internal::closing_account(&deposit_control)),
+            ChartMappingKey::Code(9_050)
         );
         assert_eq!(
-            BalanceSource::from_account(&account(AccountId::new(7), CONTROL_CODE + 5)),
-            BalanceSource::Code(9_005)
+            ChartMappingKey::from_account(&account(AccountId::new(7), CONTROL_CODE + 5)),
+            ChartMappingKey::Code(9_005)
         );
         assert_eq!(
-            BalanceSource::from_account(&internal::position_account(840)),
-            BalanceSource::Code(internal::POSITION_ACCOUNT_CODE)
+            ChartMappingKey::from_account(&internal::position_account(840)),
+            ChartMappingKey::Code(internal::POSITION_ACCOUNT_CODE)
         );
     }
 }

@@ -8,7 +8,7 @@ mod camt;
 mod error;
 mod mt940;
 
-pub use error::{BankStatementError, ContentError};
+pub use error::{BankStatementError, StatementContentError};
 
 use fen_tabular::{NotTextError, TextEncoding, TextReader};
 use fen_terms::{Currency, Day};
@@ -18,7 +18,7 @@ use std::io::{self, Read as _};
 
 /// An entry on the other bank's statement.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct BankEntry {
+pub struct BankStatementEntry {
     /// Booking date at the other bank.
     pub booked_on: Day,
     /// Signed amount in minor units. Positive is a credit.
@@ -28,19 +28,19 @@ pub struct BankEntry {
     /// Narrative text.
     pub text: String,
     /// The individual payments, if the other bank booked several as one batch entry.
-    pub parts: Vec<BankEntry>,
+    pub parts: Vec<BankStatementEntry>,
 }
 
 /// The reason why an item in the file does not count as booked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum NotBooked {
+pub enum UnbookedReason {
     /// The item is expected, pending or informational.
     Expected,
     /// The item appears in an interim report.
     Interim,
 }
 
-impl fmt::Display for NotBooked {
+impl fmt::Display for UnbookedReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Expected => "expected or pending, not booked",
@@ -67,22 +67,22 @@ pub struct BankStatement {
     /// Whether the statement ends before its closing balance, for example after an interrupted download.
     pub is_truncated: bool,
     /// Booked entries, in file order.
-    pub entries: Vec<BankEntry>,
+    pub entries: Vec<BankStatementEntry>,
     /// Items in the file that the other bank has not booked.
-    pub skipped: Vec<(NotBooked, BankEntry)>,
+    pub skipped: Vec<(UnbookedReason, BankStatementEntry)>,
 }
 
 impl BankStatement {
     /// Returns whether the opening balance plus the entries equals the closing balance. A truncated or
     /// altered statement fails this check.
-    fn adds_up(&self) -> bool {
+    fn entries_match_balances(&self) -> bool {
         let (Some((_, opening)), Some((_, closing))) = (self.opening, self.closing) else { return true };
         self.entries.iter().try_fold(opening, |sum, entry| sum.checked_add(entry.amount)) == Some(closing)
     }
 
     /// Returns whether the statement belongs to the account `name`. Ignores spacing, a bank code prefix and a
     /// currency suffix.
-    pub fn belongs_to(&self, name: &str) -> bool {
+    pub fn belongs_to_account(&self, name: &str) -> bool {
         let (normalized, requested) = (normalize_account(&self.account), normalize_account(name));
         let without_bank = self.account.rsplit('/').next().map(normalize_account);
         !requested.is_empty() && (normalized == requested || without_bank.as_ref() == Some(&requested))
@@ -109,7 +109,7 @@ impl BankStatement {
     fn is_interim(&self) -> bool {
         self.entries.is_empty()
             && self.closing.is_none()
-            && self.skipped.iter().any(|(reason, _)| *reason == NotBooked::Interim)
+            && self.skipped.iter().any(|(reason, _)| *reason == UnbookedReason::Interim)
     }
 }
 
@@ -150,7 +150,7 @@ pub fn last_balance(statements: &[BankStatement]) -> Option<(Day, i128)> {
 
 /// A gap in a set of statements for one account.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum MissingPart {
+pub enum StatementGap {
     /// The statement with this opening balance is truncated.
     End((Day, i128)),
     /// Entries are missing between one statement's closing balance and another's opening balance.
@@ -160,7 +160,7 @@ pub enum MissingPart {
 }
 
 /// Returns the pages that announce a next page that is not among the statements.
-fn unfinished_pages(statements: &[BankStatement]) -> impl Iterator<Item = &BankStatement> {
+fn pages_without_continuation(statements: &[BankStatement]) -> impl Iterator<Item = &BankStatement> {
     let has_final_page = statements.iter().any(|statement| !statement.has_next_page);
     statements.iter().filter(move |page| {
         let is_continued =
@@ -171,11 +171,12 @@ fn unfinished_pages(statements: &[BankStatement]) -> impl Iterator<Item = &BankS
 
 /// Finds the gaps in statements of one account, given in any order. Each statement should open with the
 /// closing balance of another.
-pub fn find_statement_gaps(statements: &[BankStatement]) -> Vec<MissingPart> {
+pub fn find_statement_gaps(statements: &[BankStatement]) -> Vec<StatementGap> {
     let truncated = statements.iter().filter(|statement| statement.is_truncated);
-    let mut missing: Vec<MissingPart> =
-        truncated.filter_map(|statement| statement.opening).map(MissingPart::End).collect();
-    missing.extend(unfinished_pages(statements).map(|page| MissingPart::NextPage(page.last_day())));
+    let mut missing: Vec<StatementGap> =
+        truncated.filter_map(|statement| statement.opening).map(StatementGap::End).collect();
+    missing
+        .extend(pages_without_continuation(statements).map(|page| StatementGap::NextPage(page.last_day())));
     missing.dedup();
     // Of several statements that open on the first day, the first is the one that continues no other.
     let is_closing = |balance: i128| {
@@ -203,7 +204,7 @@ pub fn find_statement_gaps(statements: &[BankStatement]) -> Vec<MissingPart> {
     }
     gaps.sort_unstable();
     gaps.dedup();
-    missing.extend(gaps.into_iter().map(|(closing, opening)| MissingPart::Between(closing, opening)));
+    missing.extend(gaps.into_iter().map(|(closing, opening)| StatementGap::Between(closing, opening)));
     missing
 }
 
@@ -220,7 +221,7 @@ pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, BankStatementError> {
         text.trim_start_matches(|ch: char| ch == '\u{feff}' || ch.is_whitespace() || ch.is_control());
     let statements = if content.starts_with('<') {
         camt::read(content)?
-    } else if mt940::is_message(content) {
+    } else if mt940::looks_like_mt940(content) {
         mt940::read(content)?
     } else {
         return Err(BankStatementError::UnknownFormat);
@@ -231,7 +232,7 @@ pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, BankStatementError> {
     if statements.iter().all(BankStatement::is_interim) {
         return Err(BankStatementError::InterimReport);
     }
-    match statements.iter().find(|statement| !statement.adds_up()) {
+    match statements.iter().find(|statement| !statement.entries_match_balances()) {
         None => Ok(statements),
         Some(unbalanced) => Err(BankStatementError::Unbalanced { account: unbalanced.account.clone() }),
     }
@@ -242,7 +243,7 @@ pub fn has_known_format(bytes: &[u8]) -> bool {
     let text = decode_text(bytes).unwrap_or_default();
     let content =
         text.trim_start_matches(|ch: char| ch == '\u{feff}' || ch.is_whitespace() || ch.is_control());
-    content.starts_with('<') || mt940::is_message(content)
+    content.starts_with('<') || mt940::looks_like_mt940(content)
 }
 
 /// Decodes a file. Amounts and references are ASCII in every encoding, so an undecodable character affects
@@ -268,10 +269,13 @@ fn decode_text(bytes: &[u8]) -> io::Result<String> {
 }
 
 /// Parses a statement amount into minor units. A leading minus reverses the direction.
-fn parse_amount(text: &str, currency: Option<Currency>) -> Result<i128, ContentError> {
+fn parse_amount(text: &str, currency: Option<Currency>) -> Result<i128, StatementContentError> {
     let decimals = currency.map_or(2, Currency::decimals);
     let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |rest| (-1, rest));
     let minor = fen_payments::values::parse_scaled_decimal(&digits.replace(',', "."), decimals);
-    let minor = minor.map_err(|error| ContentError::InvalidAmount { text: text.to_owned(), error })?;
-    i128::try_from(minor).map(|minor| sign * minor).map_err(|_| ContentError::AmountTooLarge(text.to_owned()))
+    let minor =
+        minor.map_err(|error| StatementContentError::InvalidAmount { text: text.to_owned(), error })?;
+    i128::try_from(minor)
+        .map(|minor| sign * minor)
+        .map_err(|_| StatementContentError::AmountTooLarge(text.to_owned()))
 }

@@ -2,7 +2,7 @@
 //! numbers.
 //!
 //! A chart is a TOML or CSV file. **Everything maps to exactly one chart account.** A duplicate mapping is an
-//! error in the file. A missing one is found by checking the file against the ledger ([`Chart::unmapped_sources`]). A
+//! error in the file. A missing one is found by checking the file against the ledger ([`Chart::unmapped_balances`]). A
 //! role with explicit `products` takes precedence over the same role without them, which covers all other
 //! products.
 
@@ -11,11 +11,11 @@ mod error;
 mod kind;
 mod read;
 
-pub use check::UnmappedSource;
+pub use check::UnmappedBalance;
 pub use error::{ChartAccountError, ChartError, MappingKey};
 pub use kind::AccountKind;
 
-use crate::balances::BalanceSource;
+use crate::balances::ChartMappingKey;
 use crate::sum::PostingSide;
 use fen_book::deposit::product::DepositRole;
 use fen_book::loan::codes::CONTROL_CODE;
@@ -80,14 +80,14 @@ pub struct Chart {
 
 impl Chart {
     /// Returns the index in [`Chart::accounts`] that `source` maps to.
-    pub fn index_of(&self, source: BalanceSource) -> Option<usize> {
+    pub fn index_of(&self, source: ChartMappingKey) -> Option<usize> {
         match source {
             // Charts that predate discount income accounts report them with other interest income.
-            BalanceSource::Code(DISCOUNT_INCOME_CODE) => (self.codes.get(&DISCOUNT_INCOME_CODE))
+            ChartMappingKey::Code(DISCOUNT_INCOME_CODE) => (self.codes.get(&DISCOUNT_INCOME_CODE))
                 .or_else(|| self.codes.get(&DepositRole::InterestIncome.code()))
                 .or_else(|| self.roles.get(&(Role::InterestIncome, None))),
-            BalanceSource::Code(code) => self.codes.get(&code),
-            BalanceSource::Loans { role, product } => {
+            ChartMappingKey::Code(code) => self.codes.get(&code),
+            ChartMappingKey::Loans { role, product } => {
                 self.roles.get(&(role, product)).or_else(|| self.roles.get(&(role, None)))
             }
         }
@@ -96,17 +96,17 @@ impl Chart {
 
     /// Returns the index of the balance sheet account for a source whose balance is on `side`. The bank's own
     /// accounts map to the same index on either side.
-    pub fn index_of_balance(&self, source: BalanceSource, side: PostingSide) -> Option<usize> {
+    pub fn balance_sheet_index(&self, source: ChartMappingKey, side: PostingSide) -> Option<usize> {
         let index = self.index_of(source)?;
         let is_debit = self.accounts[index].kind.is_debit();
-        let is_customer_account = matches!(source, BalanceSource::Code(code) if code < CONTROL_CODE);
+        let is_customer_account = matches!(source, ChartMappingKey::Code(code) if code < CONTROL_CODE);
         let is_overdrawn = is_customer_account && is_debit != (side == PostingSide::Debit);
         self.overdrawn.get(&index).copied().filter(|_| is_overdrawn).or(Some(index))
     }
 
     /// Assigns an account for opposite-side balances to each chart account that may have them: the one it
     /// names or, for a liability, a generated one.
-    fn map_overdrawn(&mut self) -> Vec<ChartError> {
+    fn assign_overdrawn_accounts(&mut self) -> Vec<ChartError> {
         let mut errors = Vec::new();
         for index in 0..self.accounts.len() {
             let account = &self.accounts[index];
@@ -158,7 +158,7 @@ impl Chart {
     }
 
     /// Returns the code of the ledger accounts that hold retained earnings.
-    pub fn retained_code(&self) -> u16 {
+    pub fn retained_earnings_code(&self) -> u16 {
         let code =
             self.accounts_with_number(&self.retained_earnings).find_map(|(_, account)| account.codes.first());
         *code.expect("parsing ensures that retained earnings have a code")

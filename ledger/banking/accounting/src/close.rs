@@ -1,7 +1,7 @@
 //! Year-end close: transfers the net of income and expense to retained earnings.
 //!
 //! Each income and expense account is reset to its balance at the start of the year by one ordinary transfer
-//! with code [`internal::CLOSING_CODE`]. The transfer id is derived from the year and the account, so an
+//! with code [`internal::YEAR_END_CLOSING_CODE`]. The transfer id is derived from the year and the account, so an
 //! interrupted close resumes and a completed close is not repeated. Entries backdated into a closed year
 //! ([`late`]) are picked up by closing the year again, which posts a separate transfer. Only the
 //! book itself may post to loan and deposit control accounts, so each gets a contra account that maps to the
@@ -14,16 +14,18 @@
 //! requires the year's last day to be closed. It does not change the year's income statement. A year starts
 //! on the first day of any month and has the length that it specifies.
 
-use crate::balances::{BalanceSource, accounts_with_code, opening_and_closing, posted_debits_and_credits};
+use crate::balances::{
+    ChartMappingKey, accounts_with_code, opening_and_closing_balances, posted_debits_and_credits,
+};
 use crate::business_year::BusinessYear;
 use crate::chart::Chart;
-use crate::days::{ensure_closed, to_business_date};
+use crate::days::{ensure_day_closed, to_business_date};
 use crate::error::AccountingError;
 use crate::foreign_currency;
 use crate::internal;
 use crate::late;
 use crate::rates::ExchangeRates;
-use crate::statements::{chart_index, closing_transfers};
+use crate::statements::{chart_index, closing_transfer_totals};
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::{
     Account, AccountId, Amount, Code, CreateTransferStatus, EVENTS_MAX, LedgerCode, Transfer, TransferId,
@@ -34,7 +36,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The closing entry for one account.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct ClosingLine {
+pub struct YearEndClosingEntry {
     /// The income or expense account.
     pub account: AccountId,
     /// Its index in the chart.
@@ -55,7 +57,7 @@ pub struct YearEndClosePlan {
     /// The fiscal year.
     pub year: BusinessYear,
     /// The closing entries.
-    pub lines: Vec<ClosingLine>,
+    pub lines: Vec<YearEndClosingEntry>,
     /// The result per ledger. A credit is a profit.
     pub results: BTreeMap<u32, DebitsAndCredits>,
     /// Accounts to create if they do not exist.
@@ -67,7 +69,7 @@ pub struct YearEndClosePlan {
 }
 
 /// An account's activity for the year, and the transfers by which earlier closes cleared it.
-struct YearActivity {
+struct AccountYearActivity {
     account: Account,
     chart_index: usize,
     counterpart: Account,
@@ -88,7 +90,7 @@ pub fn plan_year_end_close(
     year: BusinessYear,
     rates: Option<&ExchangeRates>,
 ) -> Result<YearEndClosePlan, AccountingError> {
-    ensure_closed(books, year.last)?;
+    ensure_day_closed(books, year.last)?;
     let mut closing = YearEndClosePlan {
         year,
         lines: Vec::new(),
@@ -99,11 +101,11 @@ pub fn plan_year_end_close(
     };
     let retained = retained_earnings_account(books, chart)?;
     let mut all = year_activity(books, chart, year, &retained)?;
-    closing.load_prior_transfers(books, &mut all)?;
+    closing.load_prior_closing_transfers(books, &mut all)?;
     for activity in &all {
-        closing.close_account(activity)?;
+        closing.add_closing_transfers(activity)?;
     }
-    closing.convert_foreign_results(books, chart, &retained, rates)?;
+    closing.transfer_foreign_earnings(books, chart, &retained, rates)?;
     let mut seen = BTreeSet::new();
     closing.open.retain(|account| seen.insert(account.id));
     Ok(closing)
@@ -115,32 +117,36 @@ fn year_activity(
     chart: &Chart,
     year: BusinessYear,
     retained: &Account,
-) -> Result<Vec<YearActivity>, AccountingError> {
+) -> Result<Vec<AccountYearActivity>, AccountingError> {
     let BusinessYear { first, last } = year;
-    let earlier: BTreeMap<AccountId, DebitsAndCredits> =
-        closing_transfers(books, first, last)?.into_iter().map(|(account, sum)| (account.id, sum)).collect();
-    let late = late::booked_after(books, last)?;
+    let earlier: BTreeMap<AccountId, DebitsAndCredits> = closing_transfer_totals(books, first, last)?
+        .into_iter()
+        .map(|(account, sum)| (account.id, sum))
+        .collect();
+    let late = late::backdated_entry_totals(books, last)?;
     let late_before = first
         .plus_days(-1)
-        .map(|day_before| late::booked_after(books, day_before))
+        .map(|day_before| late::backdated_entry_totals(books, day_before))
         .transpose()?
         .unwrap_or_default();
     // An account for backdated entries may have been created after the year ended.
     let as_of = if late.is_empty() { Some(to_business_date(last)) } else { None };
-    let late_sum = |late: &late::LateSums, id: AccountId| late.get(&id).copied().unwrap_or_default();
+    let late_sum =
+        |late: &late::BackdatedEntryTotals, id: AccountId| late.get(&id).copied().unwrap_or_default();
     let mut all = Vec::new();
     for kind in books.trial_balance(as_of)? {
-        if kind.code == internal::CLOSING_CODE
-            || (kind.role.is_none() && !is_result(chart, BalanceSource::Code(kind.code))?)
+        if kind.code == internal::YEAR_END_CLOSING_CODE
+            || (kind.role.is_none() && !is_profit_and_loss_key(chart, ChartMappingKey::Code(kind.code))?)
         {
             continue;
         }
         for account in accounts_with_code(books, kind.ledger, kind.code)? {
-            let source = BalanceSource::from_account(&account);
-            if !is_result(chart, source)? {
+            let source = ChartMappingKey::from_account(&account);
+            if !is_profit_and_loss_key(chart, source)? {
                 continue;
             }
-            let (opening, end) = opening_and_closing(books, account.id, Some(first), to_business_date(last))?;
+            let (opening, end) =
+                opening_and_closing_balances(books, account.id, Some(first), to_business_date(last))?;
             let (mut opening, mut end) =
                 (posted_debits_and_credits(&opening), posted_debits_and_credits(&end));
             opening.add_totals(&late_sum(&late_before, account.id));
@@ -157,7 +163,7 @@ fn year_activity(
             let closing_account =
                 if internal::is_control(&account) { internal::closing_account(&account) } else { account };
             let chart_index = chart_index(chart, source)?;
-            all.push(YearActivity {
+            all.push(AccountYearActivity {
                 account,
                 chart_index,
                 counterpart,
@@ -170,14 +176,14 @@ fn year_activity(
     Ok(all)
 }
 
-fn is_result(chart: &Chart, source: BalanceSource) -> Result<bool, AccountingError> {
+fn is_profit_and_loss_key(chart: &Chart, source: ChartMappingKey) -> Result<bool, AccountingError> {
     Ok(chart.accounts[chart_index(chart, source)?].kind.is_profit_and_loss())
 }
 
 /// Returns the retained earnings account: the bank's existing account with that code, or a new one to create.
 fn retained_earnings_account(books: &dyn Connection, chart: &Chart) -> Result<Account, AccountingError> {
-    let (ledger, code) = (chart.currency.number(), chart.retained_code());
-    let default_account = internal::fallback_retained_account(chart.currency, code);
+    let (ledger, code) = (chart.currency.number(), chart.retained_earnings_code());
+    let default_account = internal::default_retained_earnings_account(chart.currency, code);
     let found = accounts_with_code(books, ledger, code)?;
     match &found[..] {
         [] => Ok(default_account),
@@ -194,7 +200,7 @@ fn retained_earnings_account(books: &dyn Connection, chart: &Chart) -> Result<Ac
 }
 
 /// Derives the id of a closing transfer, for the first or a repeated close of a year.
-fn closing_id(year: BusinessYear, subject: (&[u8], &[u8]), count: usize) -> TransferId {
+fn closing_transfer_id(year: BusinessYear, subject: (&[u8], &[u8]), count: usize) -> TransferId {
     let (key, (label, subject_id)) = (year.id_key_bytes(), subject);
     match u32::try_from(count).unwrap_or(u32::MAX) {
         0 => internal::transfer_id(&[label, &key, subject_id]),
@@ -203,7 +209,7 @@ fn closing_id(year: BusinessYear, subject: (&[u8], &[u8]), count: usize) -> Tran
 }
 
 /// Sums the balance that transfers of earlier closes cleared from an account.
-fn cleared_balance(prior_transfers: &[Transfer], from: AccountId) -> DebitsAndCredits {
+fn previously_closed_balance(prior_transfers: &[Transfer], from: AccountId) -> DebitsAndCredits {
     let mut sum = DebitsAndCredits::default();
     for transfer in prior_transfers {
         let side = if transfer.debit_account_id == from { PostingSide::Credit } else { PostingSide::Debit };
@@ -215,16 +221,16 @@ fn cleared_balance(prior_transfers: &[Transfer], from: AccountId) -> DebitsAndCr
 impl YearEndClosePlan {
     /// Looks up each account's transfers from earlier closes of the year. Uses a few batched queries,
     /// regardless of the number of accounts.
-    fn load_prior_transfers(
+    fn load_prior_closing_transfers(
         &self,
         books: &dyn Connection,
-        all: &mut [YearActivity],
+        all: &mut [AccountYearActivity],
     ) -> Result<(), AccountingError> {
-        let mut pending: Vec<&mut YearActivity> = all.iter_mut().collect();
+        let mut pending: Vec<&mut AccountYearActivity> = all.iter_mut().collect();
         while !pending.is_empty() {
-            let id = |activity: &&mut YearActivity| {
+            let id = |activity: &&mut AccountYearActivity| {
                 let account = activity.account.id.get().to_le_bytes();
-                closing_id(self.year, (b"close", &account), activity.prior_transfers.len())
+                closing_transfer_id(self.year, (b"close", &account), activity.prior_transfers.len())
             };
             let found = books.transfers(pending.iter().map(id).collect())?;
             let remaining = pending.into_iter().zip(found).filter_map(|(activity, found)| {
@@ -237,12 +243,18 @@ impl YearEndClosePlan {
     }
 
     /// Adds the transfers that clear an account's balance for the year.
-    fn close_account(&mut self, activity: &YearActivity) -> Result<(), AccountingError> {
-        let YearActivity { account, chart_index, counterpart, turnover, closing_account, prior_transfers } =
-            activity;
+    fn add_closing_transfers(&mut self, activity: &AccountYearActivity) -> Result<(), AccountingError> {
+        let AccountYearActivity {
+            account,
+            chart_index,
+            counterpart,
+            turnover,
+            closing_account,
+            prior_transfers,
+        } = activity;
         let ledger = account.ledger.get();
         let mut line = |side: PostingSide, amount: u128, transfer: Transfer| {
-            let line = ClosingLine {
+            let line = YearEndClosingEntry {
                 account: account.id,
                 chart_index: *chart_index,
                 ledger,
@@ -256,16 +268,19 @@ impl YearEndClosePlan {
         };
         for transfer in prior_transfers {
             let (side, amount) =
-                cleared_balance(core::slice::from_ref(transfer), closing_account.id).net_balance();
+                previously_closed_balance(core::slice::from_ref(transfer), closing_account.id).net_balance();
             line(side, amount.get().ok_or_else(overflow_error)?, *transfer);
         }
         let mut remaining = *turnover;
-        remaining.add_totals(&cleared_balance(prior_transfers, closing_account.id).reversed());
+        remaining.add_totals(&previously_closed_balance(prior_transfers, closing_account.id).reversed());
         let (side, amount) = remaining.net_balance();
         let amount = amount.get().ok_or_else(overflow_error)?;
         if amount > 0 {
-            let id =
-                closing_id(self.year, (b"close", &account.id.get().to_le_bytes()), prior_transfers.len());
+            let id = closing_transfer_id(
+                self.year,
+                (b"close", &account.id.get().to_le_bytes()),
+                prior_transfers.len(),
+            );
             line(
                 side,
                 amount,
@@ -281,7 +296,7 @@ impl YearEndClosePlan {
 
     /// Transfers the value of foreign-currency results to retained earnings, less the amount already
     /// transferred.
-    fn convert_foreign_results(
+    fn transfer_foreign_earnings(
         &mut self,
         books: &dyn Connection,
         chart: &Chart,
@@ -293,8 +308,10 @@ impl YearEndClosePlan {
             self.results.keys().copied().filter(|ledger| *ledger != base_ledger).collect();
         let mut values = None;
         for ledger in foreign {
-            let equivalent = internal::equivalent_account(ledger, chart.currency);
-            let id = |count: usize| closing_id(self.year, (b"close result", &ledger.to_le_bytes()), count);
+            let equivalent = internal::fx_equivalent_account(ledger, chart.currency);
+            let id = |count: usize| {
+                closing_transfer_id(self.year, (b"close result", &ledger.to_le_bytes()), count)
+            };
             let mut prior_transfers: Vec<Transfer> = Vec::new();
             while let Some(before) =
                 books.transfers(vec![id(prior_transfers.len())])?.into_iter().next().flatten()
@@ -316,7 +333,7 @@ impl YearEndClosePlan {
                         (self.year.first, self.year.last),
                     )?);
                 }
-                let mut remaining = cleared_balance(&prior_transfers, equivalent.id).reversed();
+                let mut remaining = previously_closed_balance(&prior_transfers, equivalent.id).reversed();
                 let ledger_values = values.iter().flatten().filter(|((of, _), _)| *of == ledger);
                 ledger_values.for_each(|(_, value)| remaining.add_totals(value));
                 let (side, value) = remaining.net_balance();
@@ -428,7 +445,7 @@ fn build_balance_transfer(
         credit_account_id,
         amount: Amount::new(amount),
         ledger: LedgerCode::new(ledger),
-        code: Code::new(internal::CLOSING_CODE),
+        code: Code::new(internal::YEAR_END_CLOSING_CODE),
         ..Transfer::default()
     }
 }

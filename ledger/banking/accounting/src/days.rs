@@ -23,7 +23,7 @@ pub fn current_business_date(books: &dyn Connection) -> Result<Option<Day>, Acco
 ///
 /// # Errors
 /// Returns an error if the day is still open or the ledger request fails.
-pub fn ensure_closed(books: &dyn Connection, day: Day) -> Result<(), AccountingError> {
+pub fn ensure_day_closed(books: &dyn Connection, day: Day) -> Result<(), AccountingError> {
     let Some(today) = current_business_date(books)? else {
         return Err(AccountingError::rejected(
             message!("error-ledger-has-no-business-date-yet"),

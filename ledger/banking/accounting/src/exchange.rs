@@ -13,14 +13,14 @@
 //! An exchange is one linked chain, so it is atomic. The bank's own accounts have a part on every shard, so
 //! only the two customer accounts must be on the same shard, as all accounts of one customer are.
 
-use crate::balances::{opening_and_closing, posted_debits_and_credits, source_balances};
+use crate::balances::{balances_by_mapping_key, opening_and_closing_balances, posted_debits_and_credits};
 use crate::chart::Chart;
 use crate::close::open;
 use crate::days::{current_business_date, to_business_date};
 use crate::error::AccountingError;
 use crate::foreign_currency::unclosed_income;
 use crate::internal;
-use crate::late::{self, LateSums};
+use crate::late::{self, BackdatedEntryTotals};
 use crate::rates::{ExchangeRates, PARTS_PER_MILLION};
 use crate::statements::chart_index;
 use crate::sum::{DebitsAndCredits, PostingSide};
@@ -66,13 +66,13 @@ pub fn currency_positions(
 ///
 /// # Errors
 /// Returns an error if a ledger request fails.
-pub fn positions_and_results(
+pub fn positions_with_unclosed_income(
     books: &dyn Connection,
     chart: &Chart,
 ) -> Result<Vec<(CurrencyPosition, DebitsAndCredits)>, AccountingError> {
     let base_currency = chart.currency;
     let mut results: BTreeMap<u32, DebitsAndCredits> = BTreeMap::new();
-    for balance in source_balances(books, None, &|role| chart.splits_by_product(role))? {
+    for balance in balances_by_mapping_key(books, None, &|role| chart.splits_by_product(role))? {
         let is_result = chart
             .index_of(balance.source)
             .is_some_and(|place| chart.accounts[place].kind.is_profit_and_loss());
@@ -89,7 +89,7 @@ pub fn positions_and_results(
     Ok(all.into_iter().map(|position| (position, result(position.ledger))).collect())
 }
 
-/// Describes the balances that [`positions_and_results`] omits: foreign-currency accounts that the chart does
+/// Describes the balances that [`positions_with_unclosed_income`] omits: foreign-currency accounts that the chart does
 /// not map, which may or may not hold income. [`plan_revaluation`] fails if there are any.
 ///
 /// # Errors
@@ -99,7 +99,7 @@ pub fn unmapped_foreign_balances(
     chart: &Chart,
 ) -> Result<Vec<String>, AccountingError> {
     let mut omitted = Vec::new();
-    for balance in source_balances(books, None, &|role| chart.splits_by_product(role))? {
+    for balance in balances_by_mapping_key(books, None, &|role| chart.splits_by_product(role))? {
         let is_foreign = balance.ledger != chart.currency.number() && !balance.sum.is_balanced();
         if let Some(error) = chart_index(chart, balance.source).err().filter(|_| is_foreign) {
             let currency = Currency::from_number(balance.ledger)
@@ -125,7 +125,7 @@ fn read_currency_positions(
     let mut ledgers: Vec<u32> = known.map(|line| line.ledger).collect();
     ledgers.extend(others.iter().filter(|ledger| !ledgers.contains(ledger)).copied().collect::<Vec<_>>());
     let ids = ledgers.iter().flat_map(|ledger| {
-        [internal::position_account(*ledger).id, internal::equivalent_account(*ledger, base_currency).id]
+        [internal::position_account(*ledger).id, internal::fx_equivalent_account(*ledger, base_currency).id]
     });
     let accounts = books.accounts(ids.collect())?;
     let pairs = ledgers.iter().zip(accounts.chunks(2));
@@ -177,11 +177,12 @@ pub fn plan_revaluation(
 ) -> Result<Vec<PositionRevaluation>, AccountingError> {
     let base_currency = rates.base_currency();
     let is_closed = current_business_date(books)?.is_some_and(|today| day < today);
-    let late = if is_closed { late::booked_after(books, day)? } else { LateSums::new() };
+    let late =
+        if is_closed { late::backdated_entry_totals(books, day)? } else { BackdatedEntryTotals::new() };
     let read = |account: Option<&Account>| {
         let Some(account) = account.filter(|_| is_closed) else { return Ok(posted_totals(account)) };
         let mut balance = posted_debits_and_credits(
-            &opening_and_closing(books, account.id, None, to_business_date(day))?.1,
+            &opening_and_closing_balances(books, account.id, None, to_business_date(day))?.1,
         );
         balance.add_totals(&late.get(&account.id).copied().unwrap_or_default());
         Ok(balance)
@@ -220,7 +221,7 @@ fn revalue_position(
     let (side, amount) = change.net_balance();
     let amount = to_amount(amount)?;
     let (equivalent, result) = (
-        internal::equivalent_account(position.ledger, base_currency),
+        internal::fx_equivalent_account(position.ledger, base_currency),
         internal::revaluation_account(base_currency),
     );
     let (debit, credit) =
@@ -235,7 +236,7 @@ fn revalue_position(
     ]);
     let entry = (amount > 0).then(|| {
         if is_closed {
-            late::build_late_entry(id, (debit, credit), (amount, base_currency.number()), day)
+            late::build_backdated_entry(id, (debit, credit), (amount, base_currency.number()), day)
         } else {
             build_leg(
                 id,
@@ -266,7 +267,9 @@ pub fn post_revaluation(
     }
     let mut accounts = vec![internal::revaluation_account(base_currency)];
     accounts.extend(
-        revalued.iter().map(|revalued| internal::equivalent_account(revalued.position.ledger, base_currency)),
+        revalued
+            .iter()
+            .map(|revalued| internal::fx_equivalent_account(revalued.position.ledger, base_currency)),
     );
     open(books, &accounts)?;
     for outcome in books.create_transfers(&entries)? {
@@ -359,9 +362,9 @@ impl ExchangeOrder {
         // equivalent.
         let (is_bought, is_sold) = (to != base_currency.number(), from != base_currency.number());
         let source_equivalent = if is_sold {
-            internal::equivalent_account(from, base_currency)
+            internal::fx_equivalent_account(from, base_currency)
         } else {
-            internal::equivalent_account(to, base_currency)
+            internal::fx_equivalent_account(to, base_currency)
         };
         if is_sold {
             exchange.open.extend([internal::position_account(from), source_equivalent]);
@@ -376,7 +379,7 @@ impl ExchangeOrder {
             exchange.add_linked_leg(self, (self.payer.id, source_equivalent.id), self.amount, from);
         }
         if is_bought {
-            let target_equivalent = internal::equivalent_account(to, base_currency);
+            let target_equivalent = internal::fx_equivalent_account(to, base_currency);
             exchange.open.extend([internal::position_account(to), target_equivalent]);
             if is_sold {
                 exchange.add_linked_leg(
@@ -391,10 +394,10 @@ impl ExchangeOrder {
             exchange.add_linked_leg(self, (source_equivalent.id, self.payee.id), received, to);
         }
         if margin > 0 {
-            exchange.open.push(internal::margin_account(base_currency));
+            exchange.open.push(internal::fx_margin_account(base_currency));
             exchange.add_linked_leg(
                 self,
-                (source_equivalent.id, internal::margin_account(base_currency).id),
+                (source_equivalent.id, internal::fx_margin_account(base_currency).id),
                 margin,
                 base_currency.number(),
             );
@@ -459,7 +462,7 @@ impl PlannedExchange {
 }
 
 /// Maximum number of legs in an exchange.
-const LEGS_MAX: u8 = 5;
+const EXCHANGE_LEGS_MAX: u8 = 5;
 
 /// Builds the reversal of an exchange from any of its legs: one linked chain that reverses every leg at the
 /// original amounts. `rejected_attempts` is the number of previously rejected attempts. The customer's
@@ -478,8 +481,8 @@ pub fn reversal_chain(
         if leg.code.get() == internal::EXCHANGE_TRANSFER_CODE { books.transfer(order)? } else { None };
     let Some(first) = first else { return Ok(None) };
     let (payer, order_id_bytes) = (first.debit_account_id, order.get().to_le_bytes());
-    let other_leg_ids =
-        (1..LEGS_MAX).map(|n| internal::colocated_transfer_id(payer, &[b"exchange", &order_id_bytes, &[n]]));
+    let other_leg_ids = (1..EXCHANGE_LEGS_MAX)
+        .map(|n| internal::colocated_transfer_id(payer, &[b"exchange", &order_id_bytes, &[n]]));
     let mut legs = vec![first];
     legs.extend(books.transfers(other_leg_ids.collect())?.into_iter().flatten());
     if legs.iter().all(|known| known.id != leg.id) {
@@ -522,7 +525,7 @@ pub fn reversal_chain(
 ///
 /// # Errors
 /// Returns an error if the ledger request fails.
-pub fn rate_date(books: &dyn Connection) -> Result<Day, AccountingError> {
+pub fn current_rate_date(books: &dyn Connection) -> Result<Day, AccountingError> {
     // A ledger without business dates uses the latest rates.
     Ok(current_business_date(books)?.unwrap_or(Day::MAX))
 }

@@ -4,7 +4,7 @@
 //! Rates change on the dates listed in the rate table and are constant in between. A period is therefore
 //! bisected until each part has either no foreign-currency income or a single rate.
 
-use crate::balances::BalanceSource;
+use crate::balances::ChartMappingKey;
 use crate::business_year::BusinessYear;
 use crate::chart::Chart;
 use crate::error::AccountingError;
@@ -31,11 +31,11 @@ pub fn translated_income(
     rates: &ExchangeRates,
     (first, last): (Day, Day),
 ) -> Result<ChartTotals, AccountingError> {
-    let mut days: Vec<Day> = rates.change_dates().filter(|day| *day > first && *day <= last).collect();
+    let mut days: Vec<Day> = rates.rate_change_dates().filter(|day| *day > first && *day <= last).collect();
     days.sort_unstable();
     days.dedup();
     let mut totals = ChartTotals::new();
-    add_period(connection, chart, rates, (first, &days, last), &mut totals)?;
+    add_translated_period_income(connection, chart, rates, (first, &days, last), &mut totals)?;
     Ok(totals)
 }
 
@@ -72,7 +72,7 @@ pub fn balances_in_functional_currency(
     day: Day,
 ) -> Result<ChartTotals, AccountingError> {
     let mut totals = in_base_currency(&balance_sheet_totals(connection, chart, day)?, rates, day)?;
-    let positions = chart.index_of(BalanceSource::Code(internal::EQUIVALENT_ACCOUNT_CODE));
+    let positions = chart.index_of(ChartMappingKey::Code(internal::EQUIVALENT_ACCOUNT_CODE));
     let Some((positions, functional_ledger)) = positions.zip(Some(chart.currency.number())) else {
         return Ok(totals);
     };
@@ -89,7 +89,7 @@ pub fn balances_in_functional_currency(
 }
 
 /// The maximum number of years to search back for income that no year-end close has transferred.
-const YEARS_OPEN_MAX: usize = 10;
+const UNCLOSED_YEARS_MAX: usize = 10;
 
 /// Income in one currency that no year-end close has yet transferred to the bank's position in that currency.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -126,7 +126,7 @@ pub fn unclosed_income(
         sums.iter().map(|(ledger, sum)| (*ledger, sum.net_balance())).collect()
     };
     let mut first = BusinessYear::containing(day, chart.year_begins).first;
-    for _ in 0..YEARS_OPEN_MAX {
+    for _ in 0..UNCLOSED_YEARS_MAX {
         if unclosed_balances.is_empty()
             || nets(&by_ledger(&income_statement_totals(connection, chart, first, day)?))
                 == nets(&unclosed_balances)
@@ -149,7 +149,7 @@ pub fn unclosed_income(
 }
 
 /// Adds the translated income of a period in which the rates change on the dates in `changes`.
-fn add_period(
+fn add_translated_period_income(
     connection: &dyn Connection,
     chart: &Chart,
     rates: &ExchangeRates,
@@ -171,8 +171,14 @@ fn add_period(
     };
     let (before, after) = changes.split_at(changes.len() / 2);
     let previous_day = middle.plus_days(-1).unwrap_or(first);
-    add_period(connection, chart, rates, (first, before, previous_day), totals)?;
-    add_period(connection, chart, rates, (*middle, after.get(1..).unwrap_or_default(), last), totals)
+    add_translated_period_income(connection, chart, rates, (first, before, previous_day), totals)?;
+    add_translated_period_income(
+        connection,
+        chart,
+        rates,
+        (*middle, after.get(1..).unwrap_or_default(), last),
+        totals,
+    )
 }
 
 /// Translates a net amount into the functional currency, keeping its side. Days before a currency's first

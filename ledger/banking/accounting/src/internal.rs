@@ -11,7 +11,7 @@
 //! | revaluation gains and losses | the first exchange | [`REVALUATION_ACCOUNT_CODE`] |
 //! | the bank's exchange margin | the first exchange | [`MARGIN_ACCOUNT_CODE`] |
 //! | retained earnings, unless the bank already has an account for them | the first year-end close | from the chart |
-//! | the offset of a closed control account | the year-end close | [`CLOSING_CODE`] |
+//! | the offset of a closed control account | the year-end close | [`YEAR_END_CLOSING_CODE`] |
 //!
 //! Codes from 9,000 up to these belong to control accounts, which only the book itself posts to: loan control
 //! accounts by role, and deposit control accounts from 9,050.
@@ -24,7 +24,7 @@ use sha2::{Digest, Sha256};
 
 /// The code of the accounts that offset loan income and expense in a year-end close, and of closing
 /// transfers.
-pub const CLOSING_CODE: u16 = 9_900;
+pub const YEAR_END_CLOSING_CODE: u16 = 9_900;
 /// The code of revaluation transfers.
 pub const REVALUATION_TRANSFER_CODE: u16 = 9_901;
 /// The code of currency exchange transfers.
@@ -43,12 +43,12 @@ const INTERNAL_ID_MARKER: u128 = 0xfe;
 
 /// Account purposes. These numbers are embedded in ids and must never change.
 mod purpose {
-    pub(super) const POSITION: u128 = 1;
-    pub(super) const EQUIVALENT: u128 = 2;
-    pub(super) const REVALUATION: u128 = 3;
-    pub(super) const MARGIN: u128 = 4;
-    pub(super) const RETAINED_EARNINGS: u128 = 5;
-    pub(super) const CLOSING: u128 = 6;
+    pub(super) const FX_POSITION_ACCOUNT: u128 = 1;
+    pub(super) const FX_EQUIVALENT_ACCOUNT: u128 = 2;
+    pub(super) const FX_REVALUATION_ACCOUNT: u128 = 3;
+    pub(super) const FX_MARGIN_ACCOUNT: u128 = 4;
+    pub(super) const RETAINED_EARNINGS_ACCOUNT: u128 = 5;
+    pub(super) const YEAR_END_CLOSING_ACCOUNT: u128 = 6;
 }
 
 fn id(purpose: u128, bits: u128) -> AccountId {
@@ -64,55 +64,68 @@ fn build_account(id: AccountId, ledger: u32, code: u16) -> Account {
 /// Returns the position account of a foreign currency. It has a credit balance if the bank holds more of the
 /// currency than it owes.
 pub fn position_account(foreign: u32) -> Account {
-    build_account(id(purpose::POSITION, foreign.into()), foreign, POSITION_ACCOUNT_CODE)
+    build_account(id(purpose::FX_POSITION_ACCOUNT, foreign.into()), foreign, POSITION_ACCOUNT_CODE)
 }
 
 /// Returns the account for the cost of a position in the base currency.
-pub fn equivalent_account(foreign: u32, base_currency: Currency) -> Account {
-    build_account(id(purpose::EQUIVALENT, foreign.into()), base_currency.number(), EQUIVALENT_ACCOUNT_CODE)
+pub fn fx_equivalent_account(foreign: u32, base_currency: Currency) -> Account {
+    build_account(
+        id(purpose::FX_EQUIVALENT_ACCOUNT, foreign.into()),
+        base_currency.number(),
+        EQUIVALENT_ACCOUNT_CODE,
+    )
 }
 
 /// Returns the account for revaluation gains and losses.
 pub fn revaluation_account(base_currency: Currency) -> Account {
     build_account(
-        id(purpose::REVALUATION, base_currency.number().into()),
+        id(purpose::FX_REVALUATION_ACCOUNT, base_currency.number().into()),
         base_currency.number(),
         REVALUATION_ACCOUNT_CODE,
     )
 }
 
 /// Returns the account for the bank's exchange margin.
-pub fn margin_account(base_currency: Currency) -> Account {
+pub fn fx_margin_account(base_currency: Currency) -> Account {
     build_account(
-        id(purpose::MARGIN, base_currency.number().into()),
+        id(purpose::FX_MARGIN_ACCOUNT, base_currency.number().into()),
         base_currency.number(),
         MARGIN_ACCOUNT_CODE,
     )
 }
 
 /// Returns the retained earnings account for a bank that has none of its own.
-pub fn fallback_retained_account(base_currency: Currency, code: u16) -> Account {
-    build_account(id(purpose::RETAINED_EARNINGS, base_currency.number().into()), base_currency.number(), code)
+pub fn default_retained_earnings_account(base_currency: Currency, code: u16) -> Account {
+    build_account(
+        id(purpose::RETAINED_EARNINGS_ACCOUNT, base_currency.number().into()),
+        base_currency.number(),
+        code,
+    )
 }
 
 /// Returns whether this is a loan or deposit control account, which only the book itself posts to.
 pub fn is_control(account: &Account) -> bool {
-    account.id.get() >> 64 == LOW_64_BITS_MASK && (CONTROL_CODE..CLOSING_CODE).contains(&account.code.get())
+    account.id.get() >> 64 == LOW_64_BITS_MASK
+        && (CONTROL_CODE..YEAR_END_CLOSING_CODE).contains(&account.code.get())
 }
 
 /// Returns the account that offsets a control account in a year-end close.
 pub fn closing_account(control: &Account) -> Account {
     let bits = hash_id_parts(&[b"closing account", &control.id.get().to_le_bytes()]) >> 76;
-    let account = build_account(id(purpose::CLOSING, bits), control.ledger.get(), CLOSING_CODE);
+    let account = build_account(
+        id(purpose::YEAR_END_CLOSING_ACCOUNT, bits),
+        control.ledger.get(),
+        YEAR_END_CLOSING_CODE,
+    );
     Account { user_data_128: control.id.get(), user_data_64: u64::from(control.code.get()), ..account }
 }
 
 /// Returns the id and code of the control account that a closing account offsets.
-pub fn offset_control_account(account: &Account) -> Option<(AccountId, u16)> {
+pub fn control_account_offset_by(account: &Account) -> Option<(AccountId, u16)> {
     let is_closing_id = account.id.get() >> 64 == LOW_64_BITS_MASK
-        && account.id.get() & 0xfff == purpose::CLOSING << 8 | INTERNAL_ID_MARKER;
+        && account.id.get() & 0xfff == purpose::YEAR_END_CLOSING_ACCOUNT << 8 | INTERNAL_ID_MARKER;
     let code = u16::try_from(account.user_data_64).ok()?;
-    (is_closing_id && account.code.get() == CLOSING_CODE)
+    (is_closing_id && account.code.get() == YEAR_END_CLOSING_CODE)
         .then(|| (AccountId::new(account.user_data_128), code))
 }
 
@@ -156,12 +169,12 @@ pub fn classify_account(id: AccountId) -> Option<(AccountKind, Option<u32>)> {
     }
     let currency = u32::try_from(lower >> 12).ok();
     match lower >> 8 & 0xf {
-        purpose::POSITION => Some((AccountKind::Position, currency)),
-        purpose::EQUIVALENT => Some((AccountKind::Equivalent, currency)),
-        purpose::REVALUATION => Some((AccountKind::Revaluation, None)),
-        purpose::MARGIN => Some((AccountKind::Margin, None)),
-        purpose::RETAINED_EARNINGS => Some((AccountKind::Retained, None)),
-        purpose::CLOSING => Some((AccountKind::Closing, None)),
+        purpose::FX_POSITION_ACCOUNT => Some((AccountKind::Position, currency)),
+        purpose::FX_EQUIVALENT_ACCOUNT => Some((AccountKind::Equivalent, currency)),
+        purpose::FX_REVALUATION_ACCOUNT => Some((AccountKind::Revaluation, None)),
+        purpose::FX_MARGIN_ACCOUNT => Some((AccountKind::Margin, None)),
+        purpose::RETAINED_EARNINGS_ACCOUNT => Some((AccountKind::Retained, None)),
+        purpose::YEAR_END_CLOSING_ACCOUNT => Some((AccountKind::Closing, None)),
         _ => None,
     }
 }
@@ -169,7 +182,7 @@ pub fn classify_account(id: AccountId) -> Option<(AccountKind, Option<u32>)> {
 /// Returns the purpose of an internal general ledger transfer, or `None` for any other code.
 pub const fn transfer_name(code: u16) -> Option<&'static str> {
     match code {
-        CLOSING_CODE => Some("year-end close"),
+        YEAR_END_CLOSING_CODE => Some("year-end close"),
         REVALUATION_TRANSFER_CODE => Some("revaluation"),
         EXCHANGE_TRANSFER_CODE => Some("exchange"),
         LATE_ENTRY_CODE => Some("late entry"),
@@ -223,10 +236,10 @@ mod tests {
         let closing = closing_account(&control);
         let all = [
             position_account(840),
-            equivalent_account(840, base_currency),
+            fx_equivalent_account(840, base_currency),
             revaluation_account(base_currency),
-            margin_account(base_currency),
-            fallback_retained_account(base_currency, 1),
+            fx_margin_account(base_currency),
+            default_retained_earnings_account(base_currency, 1),
             closing,
         ];
         let ids: BTreeSet<u128> = all.iter().map(|account| account.id.get()).collect();
@@ -236,10 +249,10 @@ mod tests {
             assert!(account.id.get() & 0xff > 0x80, "the last byte must not be a control account role");
         }
         assert_eq!(
-            all.map(|account| offset_control_account(&account).is_some()),
+            all.map(|account| control_account_offset_by(&account).is_some()),
             [false, false, false, false, false, true]
         );
-        assert_eq!(offset_control_account(&closing), Some((control.id, 9_004)));
+        assert_eq!(control_account_offset_by(&closing), Some((control.id, 9_004)));
         assert!(is_control(&control) && !is_control(&closing) && !is_control(&position_account(840)));
         assert_eq!(
             position_account(840).id.get(),
@@ -264,9 +277,13 @@ mod tests {
             };
             let (customer, base_currency) = (AccountId::new(customer), Currency::from_code("CNY").unwrap());
             let id = colocated_transfer_id(customer, &[b"leg"]);
-            let internal =
-                transfer(equivalent_account(840, base_currency).id, margin_account(base_currency).id, id);
-            let customer_transfer = transfer(customer, margin_account(base_currency).id, TransferId::new(1));
+            let internal = transfer(
+                fx_equivalent_account(840, base_currency).id,
+                fx_margin_account(base_currency).id,
+                id,
+            );
+            let customer_transfer =
+                transfer(customer, fx_margin_account(base_currency).id, TransferId::new(1));
             assert_eq!(path(&internal), path(&customer_transfer));
         }
     }

@@ -10,9 +10,9 @@
 
 mod cross_shard;
 
-use crate::balances::{BalanceSource, accounts_with_code, is_posting};
+use crate::balances::{ChartMappingKey, accounts_with_code, changes_posted_balances};
 use crate::chart::Chart;
-use crate::days::{ensure_closed, to_business_date};
+use crate::days::{ensure_day_closed, to_business_date};
 use crate::error::AccountingError;
 use crate::late;
 use crate::statements::chart_index;
@@ -28,10 +28,10 @@ use fen_terms::{Currency, Day};
 use std::collections::{BTreeMap, HashMap};
 
 /// The account code of the clearing accounts between shards.
-const CLEARING_CODE: u16 = 1;
+const CLEARING_ACCOUNT_CODE: u16 = 1;
 
 /// Totals by ledger and account code.
-type CodeTotals = BTreeMap<(u32, u16), DebitsAndCredits>;
+type TotalsByAccountCode = BTreeMap<(u32, u16), DebitsAndCredits>;
 
 /// The sum of a day's transfers with the same debited chart account, credited chart account and effective
 /// date.
@@ -128,11 +128,11 @@ struct JournalAccount {
 
 /// The running totals of a journal being built.
 #[derive(Default)]
-struct JournalTally {
+struct JournalTotals {
     accounts: HashMap<AccountId, JournalAccount>,
     /// Keyed by ledger, the chart indexes of both accounts, and effective date.
     entries: BTreeMap<(u32, usize, usize, Day), (Total, u64)>,
-    by_code: CodeTotals,
+    by_code: TotalsByAccountCode,
 }
 
 /// Builds the journal of a closed day.
@@ -145,21 +145,21 @@ pub fn build_day_journal(
     chart: &Chart,
     day: Day,
 ) -> Result<DayJournal, AccountingError> {
-    ensure_closed(books, day)?;
-    let (mut tally, has_clearing) = read_day(books, chart, day, true)?;
+    ensure_day_closed(books, day)?;
+    let (mut tally, has_clearing) = sum_day_postings(books, chart, day, true)?;
     let opening =
         day.plus_days(-1).map(|before| trial_balance_totals(books, before)).transpose()?.unwrap_or_default();
     let closing = trial_balance_totals(books, day)?;
-    if let Err(mismatch) = tally.check_against(&opening, &closing, false) {
+    if let Err(mismatch) = tally.check_against_trial_balance(&opening, &closing, false) {
         // On a day that was closed before behaviour version 6, the trial balance counts both records of a
         // cross-shard transfer, and so does the journal.
         if has_clearing
-            && let Ok((unpaired, _)) = read_day(books, chart, day, false)
-            && unpaired.check_against(&opening, &closing, false).is_ok()
+            && let Ok((unpaired, _)) = sum_day_postings(books, chart, day, false)
+            && unpaired.check_against_trial_balance(&opening, &closing, false).is_ok()
         {
             tally = unpaired;
         } else if has_clearing || has_clearing_accounts(books, &opening)? {
-            tally.check_against(&opening, &closing, true)?;
+            tally.check_against_trial_balance(&opening, &closing, true)?;
         } else {
             return Err(mismatch);
         }
@@ -168,8 +168,11 @@ pub fn build_day_journal(
 }
 
 /// Returns whether the totals include clearing accounts, which the trial balance of the next day may net.
-fn has_clearing_accounts(books: &dyn Connection, totals: &CodeTotals) -> Result<bool, AccountingError> {
-    for (ledger, code) in totals.keys().filter(|(_, code)| *code == CLEARING_CODE) {
+fn has_clearing_accounts(
+    books: &dyn Connection,
+    totals: &TotalsByAccountCode,
+) -> Result<bool, AccountingError> {
+    for (ledger, code) in totals.keys().filter(|(_, code)| *code == CLEARING_ACCOUNT_CODE) {
         if accounts_with_code(books, *ledger, *code)?.iter().any(|account| is_clearing(account.id)) {
             return Ok(true);
         }
@@ -178,23 +181,23 @@ fn has_clearing_accounts(books: &dyn Connection, totals: &CodeTotals) -> Result<
 }
 
 /// Sums a day's postings. Also returns whether it has tried to pair any records of cross-shard transfers.
-fn read_day(
+fn sum_day_postings(
     books: &dyn Connection,
     chart: &Chart,
     day: Day,
     pairs_legs: bool,
-) -> Result<(JournalTally, bool), AccountingError> {
+) -> Result<(JournalTotals, bool), AccountingError> {
     let period = Period::Booked { first: to_business_date(day), last: to_business_date(day) };
     let request = ExportRequest { period, ..ExportRequest::default() };
-    let (mut tally, mut legs, mut after) = (JournalTally::default(), UnpairedLegs::default(), None);
+    let (mut tally, mut legs, mut after) = (JournalTotals::default(), UnpairedLegs::default(), None);
     loop {
         let page = books.export(request.clone(), after)?;
         if !page.errors.is_empty() {
             return Err(AccountingError::Corrupt(page.errors.join("; ")));
         }
-        let postings = page.lines.iter().map(|(_, line)| line.record).filter(is_posting);
+        let postings = page.lines.iter().map(|(_, line)| line.record).filter(changes_posted_balances);
         let records: Vec<Transfer> = postings
-            .filter_map(|record| if pairs_legs { legs.pair_posting(record) } else { Some(record) })
+            .filter_map(|record| if pairs_legs { legs.pair_cross_shard_leg(record) } else { Some(record) })
             .collect();
         tally.add_transfers(books, chart, day, &records)?;
         after = page.next;
@@ -203,12 +206,12 @@ fn read_day(
         }
     }
     let has_clearing = legs.has_seen_any;
-    tally.add_transfers(books, chart, day, &legs.into_rest())?;
+    tally.add_transfers(books, chart, day, &legs.into_unpaired_legs())?;
     Ok((tally, has_clearing))
 }
 
 /// Returns the totals of the trial balance at the end of a day.
-fn trial_balance_totals(books: &dyn Connection, day: Day) -> Result<CodeTotals, AccountingError> {
+fn trial_balance_totals(books: &dyn Connection, day: Day) -> Result<TotalsByAccountCode, AccountingError> {
     let lines = books.trial_balance(Some(to_business_date(day)))?;
     let sum = |line: &fen_ledger::reports::TrialBalanceLine| DebitsAndCredits {
         debits: line.debits,
@@ -229,7 +232,7 @@ fn mismatch_error((ledger, code): (u32, u16), detail: &str) -> AccountingError {
     )
 }
 
-impl JournalTally {
+impl JournalTotals {
     /// Looks up and caches the accounts that have not been seen yet.
     fn load_accounts(
         &mut self,
@@ -248,7 +251,7 @@ impl JournalTally {
             let account = account.ok_or_else(|| {
                 AccountingError::Corrupt(format!("account {} has entries but cannot be found", id.get()))
             })?;
-            let chart_index = chart_index(chart, BalanceSource::from_account(&account))?;
+            let chart_index = chart_index(chart, ChartMappingKey::from_account(&account))?;
             self.accounts.insert(*id, JournalAccount { code: account.code.get(), chart_index });
         }
         Ok(())
@@ -282,16 +285,16 @@ impl JournalTally {
 
     /// Checks that the totals of the records match the movements of the accounts. The trial balance has only the
     /// balance of clearing accounts, so on a day with cross-shard transfers their code is checked by its balance.
-    fn check_against(
+    fn check_against_trial_balance(
         &self,
-        opening: &CodeTotals,
-        closing: &CodeTotals,
+        opening: &TotalsByAccountCode,
+        closing: &TotalsByAccountCode,
         has_clearing: bool,
     ) -> Result<(), AccountingError> {
         for key in self.by_code.keys().chain(opening.keys()).chain(closing.keys()) {
             let [journal, opening, closing] =
                 [&self.by_code, opening, closing].map(|sums| sums.get(key).copied().unwrap_or_default());
-            if has_clearing && key.1 == CLEARING_CODE {
+            if has_clearing && key.1 == CLEARING_ACCOUNT_CODE {
                 let mut rest = DebitsAndCredits { debits: closing.credits, credits: closing.debits };
                 rest.add_totals(&opening);
                 rest.add_totals(&journal);

@@ -6,7 +6,7 @@
 //! include it in the period of its effective date and in no later period. The daily journal is by booking
 //! date: a late entry appears in the journal of the day it was booked, with its effective date.
 
-use crate::balances::is_posting;
+use crate::balances::changes_posted_balances;
 use crate::days::{current_business_date, to_business_date};
 use crate::error::AccountingError;
 use crate::sum::DebitsAndCredits;
@@ -22,10 +22,10 @@ use std::collections::BTreeMap;
 pub const REFERENCE: u128 = LATE_ENTRY_REFERENCE;
 
 /// The totals of late entries, by account.
-pub type LateSums = BTreeMap<AccountId, DebitsAndCredits>;
+pub type BackdatedEntryTotals = BTreeMap<AccountId, DebitsAndCredits>;
 
 /// Builds a late entry.
-pub fn build_late_entry(
+pub fn build_backdated_entry(
     id: TransferId,
     (debit, credit): (AccountId, AccountId),
     (amount, ledger): (u128, u32),
@@ -54,8 +54,11 @@ pub fn effective_date(entry: &Transfer) -> Option<Day> {
 ///
 /// # Errors
 /// Returns an error if the ledger does not respond or history is corrupt.
-pub fn booked_after(books: &dyn Connection, day: Day) -> Result<LateSums, AccountingError> {
-    let mut sums = LateSums::new();
+pub fn backdated_entry_totals(
+    books: &dyn Connection,
+    day: Day,
+) -> Result<BackdatedEntryTotals, AccountingError> {
+    let mut sums = BackdatedEntryTotals::new();
     let (Some(next), Some(today)) = (day.plus_days(1), current_business_date(books)?) else {
         return Ok(sums);
     };
@@ -77,7 +80,9 @@ pub fn booked_after(books: &dyn Connection, day: Day) -> Result<LateSums, Accoun
             return Err(AccountingError::Corrupt(errors.join("; ")));
         }
         let is_effective = |entry: &&Transfer| entry.user_data_32.cast_signed() <= day.number();
-        for entry in found.transfers.iter().filter(|entry| is_posting(entry)).filter(is_effective) {
+        for entry in
+            found.transfers.iter().filter(|entry| changes_posted_balances(entry)).filter(is_effective)
+        {
             sums.entry(entry.debit_account_id).or_default().debits.add(entry.amount);
             sums.entry(entry.credit_account_id).or_default().credits.add(entry.amount);
         }

@@ -6,7 +6,7 @@
 //!
 //! | task | API |
 //! |---|---|
-//! | check that everything in the ledger is mapped exactly once | [`Chart::parse`], [`Chart::unmapped_sources`] |
+//! | check that everything in the ledger is mapped exactly once | [`Chart::parse`], [`Chart::unmapped_balances`] |
 //! | export a day to the accounting system | [`journal::build_day_journal`] |
 //! | balance sheet, income statement, and drill-down into an amount | [`statements`] |
 //! | year-end close | [`close`] |
@@ -45,7 +45,7 @@ pub mod statements;
 pub mod sum;
 pub mod voucher;
 
-pub use balances::{BalanceSource, SourceBalance};
+pub use balances::{ChartMappingKey, MappingKeyBalance};
 pub use chart::{AccountKind, Chart, ChartAccount};
 pub use error::AccountingError;
 pub use sum::{DebitsAndCredits, PostingSide};

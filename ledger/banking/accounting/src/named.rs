@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 /// An account of the chart with its amount.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct NamedLine {
+pub struct FinancialStatementLine {
     /// The account's number.
     pub number: String,
     /// The account's name.
@@ -23,11 +23,11 @@ pub struct NamedLine {
 
 /// The accounts of one kind.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Section {
+pub struct FinancialStatementSection {
     /// The kind.
     pub kind: AccountKind,
     /// The accounts whose amount is not zero, in the order of the chart.
-    pub lines: Vec<NamedLine>,
+    pub lines: Vec<FinancialStatementLine>,
     /// The sum of the lines.
     pub total: i128,
 }
@@ -38,7 +38,7 @@ pub struct FinancialStatement {
     /// The currency.
     pub ledger: u32,
     /// Assets, liabilities and equity; or income and expense.
-    pub sections: Vec<Section>,
+    pub sections: Vec<FinancialStatementSection>,
     /// Income less expense. On a balance sheet it covers the years that are not closed, and belongs to equity
     /// although that section's total excludes it.
     pub result: i128,
@@ -112,9 +112,17 @@ fn build_financial_statements(
             {
                 total.add_totals(sum);
                 let amount = signed_net_balance(sum, kind.is_debit())?;
-                lines.push(NamedLine { number: account.number.clone(), name: account.name.clone(), amount });
+                lines.push(FinancialStatementLine {
+                    number: account.number.clone(),
+                    name: account.name.clone(),
+                    amount,
+                });
             }
-            sections.push(Section { kind, lines, total: signed_net_balance(&total, kind.is_debit())? });
+            sections.push(FinancialStatementSection {
+                kind,
+                lines,
+                total: signed_net_balance(&total, kind.is_debit())?,
+            });
         }
         statements.push(FinancialStatement { ledger, sections, result: signed_net_balance(&result, false)? });
     }

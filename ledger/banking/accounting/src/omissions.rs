@@ -1,7 +1,7 @@
 //! Month-end and year-end checks for likely omissions: a missing revaluation, and differences that no posting
 //! has cleared.
 
-use crate::balances::BalanceSource;
+use crate::balances::ChartMappingKey;
 use crate::business_year::BusinessYear;
 use crate::chart::{AccountKind, Chart};
 use crate::error::AccountingError;
@@ -125,7 +125,7 @@ fn find_balance_anomalies(
         let account = &chart.accounts[index];
         let is_position_account = [internal::POSITION_ACCOUNT_CODE, internal::EQUIVALENT_ACCOUNT_CODE]
             .iter()
-            .any(|code| chart.index_of(BalanceSource::Code(*code)) == Some(index));
+            .any(|code| chart.index_of(ChartMappingKey::Code(*code)) == Some(index));
         is_position_account
             || account.roles.iter().any(|role| {
                 let is_funder_account = role.name().starts_with("funder_payable");

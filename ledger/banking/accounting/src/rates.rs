@@ -29,7 +29,7 @@ const RATE_DECIMALS: u8 = 9;
 pub const PARTS_PER_MILLION: u128 = 1_000_000;
 
 /// Names that banks use for the column with the number of units.
-const PER_COLUMN_NAMES: [&str; 14] = [
+const QUOTATION_UNIT_COLUMN_NAMES: [&str; 14] = [
     "per",
     "unit",
     "units",
@@ -47,7 +47,7 @@ const PER_COLUMN_NAMES: [&str; 14] = [
 ];
 
 /// Unit counts that rates are commonly quoted for.
-const QUOTATION_UNITS: [&str; 5] = ["10", "100", "1000", "10000", "100000"];
+const COMMON_QUOTATION_UNITS: [&str; 5] = ["10", "100", "1000", "10000", "100000"];
 
 /// The price of a foreign currency on a given day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -70,7 +70,7 @@ pub struct ExchangeRates {
 }
 
 /// Divides the product of `numerator` by the product of `denominator`, rounding either half to even or down.
-fn divide_products(numerator: &[u128], denominator: &[u128], round_half_even: bool) -> Option<u128> {
+fn multiply_and_divide(numerator: &[u128], denominator: &[u128], round_half_even: bool) -> Option<u128> {
     let product =
         |factors: &[u128]| factors.iter().fold(BigUint::from(1_u8), |product, factor| product * *factor);
     let (numerator, denominator) = (product(numerator), product(denominator));
@@ -95,7 +95,7 @@ impl ExchangeRates {
     pub fn parse(base_currency: Currency, bytes: &[u8]) -> Result<Self, Vec<RatesError>> {
         let columns = ["currency", "rate", "per", "date"];
         let form = TableConfig {
-            encoding: fen_tabular::TextEncoding::of_legacy_file(bytes),
+            encoding: fen_tabular::TextEncoding::guess_legacy_encoding(bytes),
             columns: columns.map(str::to_owned).to_vec(),
             allow_short_rows: true,
             ..TableConfig::default()
@@ -106,7 +106,7 @@ impl ExchangeRates {
             *index = table.find_column(column).map_err(|error| vec![error.into()])?;
         }
         if column_indexes[2].is_none() {
-            column_indexes[2] = units_column(bytes, &form, table.header());
+            column_indexes[2] = find_quotation_unit_column(bytes, &form, table.header());
         }
         let [Some(_), Some(_), _, _] = column_indexes else {
             return Err(vec![RatesError::MissingColumn]);
@@ -122,7 +122,8 @@ impl ExchangeRates {
         let mut lines: HashMap<(u32, Option<Day>), (ExchangeRate, u64)> = HashMap::new();
         while let Some(row) = table.next_row().map_err(|error| vec![error.into()])? {
             let row_error = |error| RatesError::Row { line: row.line(), error };
-            let may_be_units = |(column, _): &&(usize, String)| QUOTATION_UNITS.contains(&row.cell(*column));
+            let may_be_units =
+                |(column, _): &&(usize, String)| COMMON_QUOTATION_UNITS.contains(&row.cell(*column));
             if let Some((column, name)) = unknown.iter().find(may_be_units) {
                 let (column, cell) = (name.clone(), row.cell(*column).to_owned());
                 errors.push(row_error(RateRowError::PossibleUnits { column, cell }));
@@ -163,7 +164,7 @@ impl ExchangeRates {
     }
 
     /// Returns the days on which a rate changes.
-    pub(crate) fn change_dates(&self) -> impl Iterator<Item = Day> {
+    pub(crate) fn rate_change_dates(&self) -> impl Iterator<Item = Day> {
         self.rates.iter().filter_map(|rate| rate.on)
     }
 
@@ -204,7 +205,8 @@ impl ExchangeRates {
         }
         let rate = self.rate_on(ledger, day)?;
         let (numerator, denominator) = rate.conversion_factors(self.base_currency);
-        divide_products(&[amount, numerator[0], numerator[1]], &denominator, true).ok_or_else(too_large)
+        multiply_and_divide(&[amount, numerator[0], numerator[1]], &denominator, true)
+            .ok_or_else(conversion_overflow_error)
     }
 
     /// Returns the amount that the customer receives in an exchange, after the bank's margin in [`PARTS_PER_MILLION`] per
@@ -229,7 +231,7 @@ impl ExchangeRates {
         let net_ppm = PARTS_PER_MILLION.saturating_sub(margin_ppm);
         let numerator = [&[amount, net_ppm][..], &sold[..], &bought_divisors[..]].concat();
         let denominator = [&[PARTS_PER_MILLION][..], &sold_divisors[..], &bought[..]].concat();
-        divide_products(&numerator, &denominator, false).ok_or_else(too_large)
+        multiply_and_divide(&numerator, &denominator, false).ok_or_else(conversion_overflow_error)
     }
 }
 
@@ -243,7 +245,7 @@ impl ExchangeRate {
     }
 }
 
-fn too_large() -> AccountingError {
+fn conversion_overflow_error() -> AccountingError {
     AccountingError::rejected(
         "an amount is too large to be converted",
         "check its rate: `per` may be missing",
@@ -251,8 +253,9 @@ fn too_large() -> AccountingError {
 }
 
 /// Finds a `per` column under an alternative name. The column must contain only integers.
-fn units_column(bytes: &[u8], form: &TableConfig, header: &[String]) -> Option<usize> {
-    let column = header.iter().position(|name| PER_COLUMN_NAMES.contains(&&*canonical_name(name)))?;
+fn find_quotation_unit_column(bytes: &[u8], form: &TableConfig, header: &[String]) -> Option<usize> {
+    let column =
+        header.iter().position(|name| QUOTATION_UNIT_COLUMN_NAMES.contains(&&*canonical_name(name)))?;
     let mut table = TableReader::open(bytes, form).ok()?;
     while let Ok(Some(row)) = table.next_row() {
         let cell = row.cell(column);

@@ -11,8 +11,8 @@
 //! entries on both sides, together with any earlier difference, therefore explain the difference between the
 //! balances exactly.
 
-use crate::balances::{is_posting, opening_and_closing, posted_debits_and_credits};
-use crate::bank_statement::{BankEntry, BankStatement, last_balance};
+use crate::balances::{changes_posted_balances, opening_and_closing_balances, posted_debits_and_credits};
+use crate::bank_statement::{BankStatement, BankStatementEntry, last_balance};
 use crate::days::to_business_date;
 use crate::error::AccountingError;
 use crate::sum::{DebitsAndCredits, PostingSide};
@@ -43,7 +43,7 @@ pub struct Reconciliation {
     /// The number of matched entries.
     pub matched: usize,
     /// Entries that appear only in the other bank's statements.
-    pub only_theirs: Vec<BankEntry>,
+    pub only_theirs: Vec<BankStatementEntry>,
     /// Entries that appear only in our ledger.
     pub only_ours: Vec<LedgerEntry>,
     /// The total of matched entries that we booked after the last day, and that our balance therefore
@@ -105,16 +105,17 @@ pub fn reconcile(
     let ours = read_ledger_entries(books, account, search_range)?;
     // Zero-amount entries, which banks use for notices, have no counterpart.
     let all = statements.iter().flat_map(|statement| &statement.entries);
-    let mut theirs: Vec<&BankEntry> = all.filter(|entry| entry.amount != 0).collect();
+    let mut theirs: Vec<&BankStatementEntry> = all.filter(|entry| entry.amount != 0).collect();
     let (mut our_unmatched, mut their_unmatched) = find_unmatched(&ours, &theirs, i32::from(tolerance_days));
     if their_unmatched.iter().any(|index| !theirs[*index].parts.is_empty()) {
-        theirs = split_batches(&theirs, &their_unmatched);
+        theirs = split_unmatched_batch_entries(&theirs, &their_unmatched);
         (our_unmatched, their_unmatched) = find_unmatched(&ours, &theirs, i32::from(tolerance_days));
     }
     let is_in_period = |entry: &&LedgerEntry| first <= entry.booked_on && entry.booked_on <= last;
     let only_ours: Vec<LedgerEntry> =
         our_unmatched.iter().map(|index| &ours[*index]).filter(is_in_period).copied().collect();
-    let only_theirs: Vec<BankEntry> = their_unmatched.iter().map(|index| theirs[*index].clone()).collect();
+    let only_theirs: Vec<BankStatementEntry> =
+        their_unmatched.iter().map(|index| theirs[*index].clone()).collect();
     let still_unmatched: HashSet<usize> = our_unmatched.into_iter().collect();
     let later = ours
         .iter()
@@ -128,7 +129,7 @@ pub fn reconcile(
         only_ours,
         booked_later,
         our_balance: signed_net_balance(posted_debits_and_credits(
-            &opening_and_closing(books, account, None, to_business_date(last))?.1,
+            &opening_and_closing_balances(books, account, None, to_business_date(last))?.1,
         ))?,
         their_balance: closing.map(|(_, balance)| balance),
     })
@@ -169,7 +170,7 @@ fn read_ledger_entries(
             let errors: Vec<&str> = page.faults.iter().map(AsRef::as_ref).collect();
             return Err(AccountingError::Corrupt(errors.join("; ")));
         }
-        for line in page.lines.iter().filter(|line| is_posting(&line.transfer)) {
+        for line in page.lines.iter().filter(|line| changes_posted_balances(&line.transfer)) {
             let amount = line.transfer.amount;
             let zero = fen_book::Amount::ZERO;
             let is_debit = line.transfer.debit_account_id == account;
@@ -194,9 +195,12 @@ fn read_ledger_entries(
 
 /// Replaces unmatched batch entries with their parts: a sum that the other bank booked once may be several
 /// transfers here.
-fn split_batches<'e>(theirs: &[&'e BankEntry], unmatched_indexes: &[usize]) -> Vec<&'e BankEntry> {
+fn split_unmatched_batch_entries<'e>(
+    theirs: &[&'e BankStatementEntry],
+    unmatched_indexes: &[usize],
+) -> Vec<&'e BankStatementEntry> {
     let unmatched_indexes: HashSet<usize> = unmatched_indexes.iter().copied().collect();
-    let split = |(index, entry): (usize, &&'e BankEntry)| -> Vec<&'e BankEntry> {
+    let split = |(index, entry): (usize, &&'e BankStatementEntry)| -> Vec<&'e BankStatementEntry> {
         let has_parts = unmatched_indexes.contains(&index) && !entry.parts.is_empty();
         if has_parts { entry.parts.iter().collect() } else { vec![*entry] }
     };
@@ -206,7 +210,7 @@ fn split_batches<'e>(theirs: &[&'e BankEntry], unmatched_indexes: &[usize]) -> V
 /// Returns the indexes of the unmatched entries: ours, then theirs.
 fn find_unmatched(
     ours: &[LedgerEntry],
-    theirs: &[&BankEntry],
+    theirs: &[&BankStatementEntry],
     tolerance_days: i32,
 ) -> (Vec<usize>, Vec<usize>) {
     let mut by_reference: HashMap<(u128, i128), Vec<usize>> = HashMap::new();

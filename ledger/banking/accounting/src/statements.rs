@@ -6,8 +6,8 @@
 //! excluding year-end closing transfers, so closing a year does not change its statement.
 
 use crate::balances::{
-    BalanceSource, SourceBalance, accounts_page, is_posting, opening_and_closing, posted_debits_and_credits,
-    source_balances,
+    ChartMappingKey, MappingKeyBalance, accounts_page, balances_by_mapping_key, changes_posted_balances,
+    opening_and_closing_balances, posted_debits_and_credits,
 };
 use crate::chart::Chart;
 use crate::days::{ensure_not_future, to_business_date};
@@ -57,27 +57,27 @@ pub fn chart_totals(
     chart: &Chart,
     as_of: Day,
 ) -> Result<ChartTotals, AccountingError> {
-    Ok(totals_with_sources(books, chart, as_of)?.0)
+    Ok(chart_totals_with_balances(books, chart, as_of)?.0)
 }
 
 /// Returns the chart account totals together with the source balances that they were summed from.
-fn totals_with_sources(
+fn chart_totals_with_balances(
     books: &dyn Connection,
     chart: &Chart,
     as_of: Day,
-) -> Result<(ChartTotals, Vec<SourceBalance>), AccountingError> {
+) -> Result<(ChartTotals, Vec<MappingKeyBalance>), AccountingError> {
     ensure_not_future(books, as_of)?;
     let sources =
-        source_balances(books, Some(to_business_date(as_of)), &|role| chart.splits_by_product(role))?;
+        balances_by_mapping_key(books, Some(to_business_date(as_of)), &|role| chart.splits_by_product(role))?;
     let mut totals = ChartTotals::new();
     for sources in &sources {
         let index = chart_index(chart, sources.source)?;
         totals.entry((sources.ledger, index)).or_default().add_totals(&sources.sum);
     }
-    let late = late::booked_after(books, as_of)?;
+    let late = late::backdated_entry_totals(books, as_of)?;
     for (account, sum) in books.accounts(late.keys().copied().collect())?.into_iter().zip(late.values()) {
         if let Some(account) = account {
-            let index = chart_index(chart, BalanceSource::from_account(&account))?;
+            let index = chart_index(chart, ChartMappingKey::from_account(&account))?;
             totals.entry((account.ledger.get(), index)).or_default().add_totals(sum);
         }
     }
@@ -95,7 +95,7 @@ pub fn balance_sheet_totals(
     chart: &Chart,
     as_of: Day,
 ) -> Result<ChartTotals, AccountingError> {
-    let (mut totals, sources) = totals_with_sources(books, chart, as_of)?;
+    let (mut totals, sources) = chart_totals_with_balances(books, chart, as_of)?;
     let zero = fen_ledger::Total::default();
     for sources in &sources {
         let default_index = chart_index(chart, sources.source)?;
@@ -105,7 +105,7 @@ pub fn balance_sheet_totals(
             (PostingSide::Credit, DebitsAndCredits { debits: zero, credits }),
         ];
         for (side, movement) in sides {
-            let index = chart.index_of_balance(sources.source, side).unwrap_or(default_index);
+            let index = chart.balance_sheet_index(sources.source, side).unwrap_or(default_index);
             if index != default_index && !movement.is_balanced() {
                 totals.entry((sources.ledger, default_index)).or_default().add_totals(&movement.reversed());
                 totals.entry((sources.ledger, index)).or_default().add_totals(&movement);
@@ -119,11 +119,11 @@ pub fn balance_sheet_totals(
 ///
 /// # Errors
 /// Returns an error if the source is not mapped.
-pub fn chart_index(chart: &Chart, source: BalanceSource) -> Result<usize, AccountingError> {
+pub fn chart_index(chart: &Chart, source: ChartMappingKey) -> Result<usize, AccountingError> {
     chart.index_of(source).ok_or_else(|| {
         let subject = match source {
-            BalanceSource::Code(code) => format!("accounts with code {code}"),
-            BalanceSource::Loans { role, .. } => {
+            ChartMappingKey::Code(code) => format!("accounts with code {code}"),
+            ChartMappingKey::Loans { role, .. } => {
                 format!("loan accounts for {}", role.name().replace('_', " "))
             }
         };
@@ -169,8 +169,8 @@ pub fn income_statement_totals(
             })?;
         }
     }
-    for (account, sum) in closing_transfers(books, first, last)? {
-        let index = chart_index(chart, BalanceSource::from_account(&account))?;
+    for (account, sum) in closing_transfer_totals(books, first, last)? {
+        let index = chart_index(chart, ChartMappingKey::from_account(&account))?;
         movement.entry((account.ledger.get(), index)).or_default().add_totals(&sum.reversed());
     }
     movement.retain(|(_, index), sum| chart.accounts[*index].kind.is_profit_and_loss() && !sum.is_balanced());
@@ -181,13 +181,13 @@ pub fn income_statement_totals(
 ///
 /// # Errors
 /// May return any [`AccountingError`].
-pub fn closing_transfers(
+pub fn closing_transfer_totals(
     books: &dyn Connection,
     first: Day,
     last: Day,
 ) -> Result<Vec<(Account, DebitsAndCredits)>, AccountingError> {
     let search = TransferSearch {
-        code: Bounds::only(Code::new(internal::CLOSING_CODE)),
+        code: Bounds::only(Code::new(internal::YEAR_END_CLOSING_CODE)),
         limit: FOUND_MAX,
         ..Default::default()
     };
@@ -199,7 +199,7 @@ pub fn closing_transfers(
             let errors: Vec<&str> = found.faults.iter().map(AsRef::as_ref).collect();
             return Err(AccountingError::Corrupt(errors.join("; ")));
         }
-        for transfer in found.transfers.iter().filter(|transfer| is_posting(transfer)) {
+        for transfer in found.transfers.iter().filter(|transfer| changes_posted_balances(transfer)) {
             sums.entry(transfer.debit_account_id).or_default().debits.add(transfer.amount);
             sums.entry(transfer.credit_account_id).or_default().credits.add(transfer.amount);
         }
@@ -251,27 +251,27 @@ pub fn drill_down(
         ));
     }
     let has_number = |index: Option<usize>| index.is_some_and(|index| chart.accounts[index].number == number);
-    let is_shown_on = |source, side| has_number(chart.index_of_balance(source, side));
+    let is_shown_on = |source, side| has_number(chart.balance_sheet_index(source, side));
     let is_selected = |source| {
         has_number(chart.index_of(source))
             || [PostingSide::Debit, PostingSide::Credit].iter().any(|side| is_shown_on(source, *side))
     };
-    let late_as_of = |day: Option<Day>| day.map(|day| late::booked_after(books, day)).transpose();
+    let late_as_of = |day: Option<Day>| day.map(|day| late::backdated_entry_totals(books, day)).transpose();
     let late_before = late_as_of(first.and_then(|first| first.plus_days(-1)))?.unwrap_or_default();
     let late = late_as_of(Some(last))?.unwrap_or_default();
-    let with_late = |mut sum: DebitsAndCredits, late: &late::LateSums, id: AccountId| {
+    let with_late = |mut sum: DebitsAndCredits, late: &late::BackdatedEntryTotals, id: AccountId| {
         sum.add_totals(&late.get(&id).copied().unwrap_or_default());
         sum
     };
-    let closing_transfers =
-        first.map(|first| closing_transfers(books, first, last)).transpose()?.unwrap_or_default();
-    let closing_transfers: BTreeMap<AccountId, DebitsAndCredits> =
-        closing_transfers.iter().map(|(account, sum)| (account.id, *sum)).collect();
+    let closing_transfer_totals =
+        first.map(|first| closing_transfer_totals(books, first, last)).transpose()?.unwrap_or_default();
+    let closing_transfer_totals: BTreeMap<AccountId, DebitsAndCredits> =
+        closing_transfer_totals.iter().map(|(account, sum)| (account.id, *sum)).collect();
     let mut found = Vec::new();
     for line in books.trial_balance(Some(to_business_date(last)))? {
         let is_candidate = line.role.is_some()
-            || line.code == internal::CLOSING_CODE
-            || is_selected(BalanceSource::Code(line.code));
+            || line.code == internal::YEAR_END_CLOSING_CODE
+            || is_selected(ChartMappingKey::Code(line.code));
         if !is_candidate {
             continue;
         }
@@ -279,10 +279,10 @@ pub fn drill_down(
         loop {
             let (page, next) = accounts_page(books, line.ledger, line.code, after)?;
             for account in
-                page.into_iter().filter(|account| is_selected(BalanceSource::from_account(account)))
+                page.into_iter().filter(|account| is_selected(ChartMappingKey::from_account(account)))
             {
                 let (opening, closing) =
-                    opening_and_closing(books, account.id, first, to_business_date(last))?;
+                    opening_and_closing_balances(books, account.id, first, to_business_date(last))?;
                 let before = if first.is_some() {
                     with_late(posted_debits_and_credits(&opening), &late_before, account.id)
                 } else {
@@ -293,7 +293,7 @@ pub fn drill_down(
                 else {
                     continue;
                 };
-                let closing_totals = closing_transfers.get(&account.id).copied().unwrap_or_default();
+                let closing_totals = closing_transfer_totals.get(&account.id).copied().unwrap_or_default();
                 let Some(sum) = movement
                     .movement_since(&closing_totals)
                     .filter(|sum| *sum != DebitsAndCredits::default())
@@ -302,7 +302,7 @@ pub fn drill_down(
                 };
                 // The balance sheet shows an overdrawn account separately from the other accounts with its
                 // code.
-                let source = BalanceSource::from_account(&account);
+                let source = ChartMappingKey::from_account(&account);
                 let is_included = if sum.debits == sum.credits {
                     has_number(chart.index_of(source))
                 } else {

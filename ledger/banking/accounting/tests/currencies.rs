@@ -2,7 +2,7 @@
 
 use crate::bank::{CASH, CUSTOMER, books, chart, close_days, day, open, pay, year};
 use fen_accounting::exchange::{
-    ExchangeOrder, currency_positions, plan_revaluation, positions_and_results, post_revaluation,
+    ExchangeOrder, currency_positions, plan_revaluation, positions_with_unclosed_income, post_revaluation,
     reversal_chain, unmapped_foreign_balances,
 };
 use fen_accounting::foreign_currency::income_in_functional_currency;
@@ -66,14 +66,14 @@ fn a_customer_buys_and_sells_dollars() {
     let sold = order(&books, 102, (DOLLARS, CUSTOMER), 9_500).plan(&rates("7.2"), day("2026-12-01")).unwrap();
     assert_eq!((sold.received, sold.margin), (68_058, 342));
     assert!(sold.execute(&books).unwrap());
-    assert_eq!(balance(&books, internal::margin_account(base_currency).id), 3_600 + 1_800 + 342);
+    assert_eq!(balance(&books, internal::fx_margin_account(base_currency).id), 3_600 + 1_800 + 342);
     // The bank is short 400.00 dollars and holds 2,880.00 yuan against them.
     let found = currency_positions(&books, base_currency).unwrap();
     assert_eq!(
         found[0].position.net_balance(),
         (PostingSide::Debit, DebitsAndCredits::from_amounts(Amount::new(40_000), Amount::ZERO).debits)
     );
-    assert_eq!(balance(&books, internal::equivalent_account(840, base_currency).id), 288_000);
+    assert_eq!(balance(&books, internal::fx_equivalent_account(840, base_currency).id), 288_000);
     assert_eq!(balance(&books, AccountId::new(DOLLARS.into())), 40_000);
     let same_currency_error =
         order(&books, 103, (CUSTOMER, CASH), 1).plan(&rates("7.2"), day("2026-12-01")).unwrap_err();
@@ -125,21 +125,21 @@ fn year_end_close_moves_foreign_income_to_the_position() {
     let closing = close::plan_year_end_close(&books, &chart, year(2026), Some(&rates("7.1"))).unwrap();
     assert_eq!(closing.execute(&books).unwrap(), (2, 0));
     assert_eq!(balance(&books, internal::position_account(840).id), 10_000);
-    assert_eq!(balance(&books, internal::equivalent_account(840, base_currency).id), -71_000);
-    assert_eq!(balance(&books, internal::fallback_retained_account(base_currency, 3201).id), 71_000);
+    assert_eq!(balance(&books, internal::fx_equivalent_account(840, base_currency).id), -71_000);
+    assert_eq!(balance(&books, internal::default_retained_earnings_account(base_currency, 3201).id), 71_000);
     let again = close::plan_year_end_close(&books, &chart, year(2026), None).unwrap();
     assert_eq!(again.execute(&books).unwrap(), (0, 2), "a closed year no longer needs rates");
 }
 
 /// Returns rates for 1 and 31 December.
-fn dated_rates(first: &str, last: &str) -> ExchangeRates {
+fn december_rates(first: &str, last: &str) -> ExchangeRates {
     let table = format!("currency,rate,date\nUSD,{first},2026-12-01\nUSD,{last},2026-12-31\n");
     ExchangeRates::parse(Currency::from_code("CNY").unwrap(), table.as_bytes()).unwrap()
 }
 
 #[test]
 fn foreign_income_uses_transaction_date_rate() {
-    let (books, chart, rates) = (books(), chart(), dated_rates("7.0", "7.5"));
+    let (books, chart, rates) = (books(), chart(), december_rates("7.0", "7.5"));
     let base_currency = chart.currency;
     open(&books, DOLLARS, 840, 1);
     open(&books, 4_200, 840, 4101);
@@ -156,11 +156,11 @@ fn foreign_income_uses_transaction_date_rate() {
     assert_eq!((fees.net_balance().0, fees.net_balance().1.get()), (PostingSide::Credit, Some(70_000)));
     assert_eq!(check_period_end(&books, &chart, Some(&rates), year(2026)).unwrap(), []);
     close::plan_year_end_close(&books, &chart, year(2026), Some(&rates)).unwrap().execute(&books).unwrap();
-    assert_eq!(balance(&books, internal::fallback_retained_account(base_currency, 3201).id), 75_000);
+    assert_eq!(balance(&books, internal::default_retained_earnings_account(base_currency, 3201).id), 75_000);
     assert_eq!(
         (
             balance(&books, internal::position_account(840).id),
-            balance(&books, internal::equivalent_account(840, base_currency).id)
+            balance(&books, internal::fx_equivalent_account(840, base_currency).id)
         ),
         (10_000, -75_000)
     );
@@ -169,7 +169,7 @@ fn foreign_income_uses_transaction_date_rate() {
 
 #[test]
 fn missed_revaluation_is_reported_and_booked_into_the_closed_year() {
-    let (books, chart, rates) = (books(), chart(), dated_rates("7.2", "7.3"));
+    let (books, chart, rates) = (books(), chart(), december_rates("7.2", "7.3"));
     let (base_currency, last) = (chart.currency, day("2026-12-31"));
     open(&books, DOLLARS, 840, 1);
     pay(&books, 1, (CASH, CUSTOMER), 1_000_000, 156);
@@ -203,7 +203,10 @@ fn missed_revaluation_is_reported_and_booked_into_the_closed_year() {
     assert_eq!(result("2027-01-01", "2027-01-11").1, 0, "the new year is unaffected");
     let again = close::plan_year_end_close(&books, &chart, year(2026), Some(&rates)).unwrap();
     assert_eq!(again.execute(&books).unwrap(), (1, 1), "a second close posts only the new amounts");
-    assert_eq!(balance(&books, internal::fallback_retained_account(base_currency, 3201).id), 3_600 - 9_950);
+    assert_eq!(
+        balance(&books, internal::default_retained_earnings_account(base_currency, 3201).id),
+        3_600 - 9_950
+    );
 }
 
 #[test]
@@ -229,8 +232,8 @@ fn reversal_covers_all_legs_of_an_exchange() {
     assert!(outcomes.iter().all(|outcome| outcome.status.name() == "created"), "{outcomes:?}");
     for id in [
         AccountId::new(DOLLARS.into()),
-        internal::margin_account(chart.currency).id,
-        internal::equivalent_account(840, chart.currency).id,
+        internal::fx_margin_account(chart.currency).id,
+        internal::fx_equivalent_account(840, chart.currency).id,
     ] {
         assert_eq!(balance(&books, id), 0);
     }
@@ -249,6 +252,6 @@ fn unmapped_accounts_are_reported_with_positions() {
     pay(&books, 2, (DOLLARS, 4_300), 700, 840);
     let unmapped = unmapped_foreign_balances(&books, &chart).unwrap();
     assert_eq!(unmapped, ["USD: accounts with code 4999 are not mapped in the chart"]);
-    let positions = positions_and_results(&books, &chart).unwrap();
+    let positions = positions_with_unclosed_income(&books, &chart).unwrap();
     assert_eq!((positions.len(), positions[0].1.net_balance().1.get()), (1, Some(10_000)));
 }

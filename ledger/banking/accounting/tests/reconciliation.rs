@@ -1,7 +1,7 @@
 //! Reconciles a correspondent bank's statement, in either format, against our nostro account.
 
 use crate::bank::{CASH, books, close_days, day, open, pay};
-use fen_accounting::bank_statement::{MissingPart, find_statement_gaps, read};
+use fen_accounting::bank_statement::{StatementGap, find_statement_gaps, read};
 use fen_accounting::reconcile::reconcile;
 use fen_book::AccountId;
 
@@ -183,17 +183,17 @@ fn gaps_and_truncation_are_detected() {
     );
     let missing = |text: &str| find_statement_gaps(&read(text.as_bytes()).unwrap());
     assert_eq!(missing(&format!("{second}{first}")), []);
-    let gap = MissingPart::Between((day("2026-12-02"), 101_000), (day("2026-12-04"), 111_000));
+    let gap = StatementGap::Between((day("2026-12-02"), 101_000), (day("2026-12-04"), 111_000));
     assert_eq!(missing(&format!("{fourth}{first}{second}")), [gap]);
     let truncated = first.split_once(":62F:").unwrap().0;
-    assert_eq!(missing(truncated), [MissingPart::End((day("2026-12-01"), 100_000))]);
+    assert_eq!(missing(truncated), [StatementGap::End((day("2026-12-01"), 100_000))]);
     assert_eq!(missing(&camt()), []);
 }
 
 #[test]
-fn announced_page_must_be_present() {
+fn missing_continuation_page_is_reported() {
     let missing = |text: &str| find_statement_gaps(&read(text.as_bytes()).unwrap());
-    let next_page = [MissingPart::NextPage(Some(day("2026-12-01")))];
+    let next_page = [StatementGap::NextPage(Some(day("2026-12-01")))];
     let first = statement_for_day(1, "1000,00", "1005,00").replace(":62F:", ":62M:");
     let second = statement_for_day(1, "1005,00", "1010,00").replace(":60F:", ":60M:");
     assert_eq!(missing(&first), next_page);

@@ -1,7 +1,7 @@
 //! Bank statement formats as found in practice: small samples of each variant, with the expected result.
 
 use crate::bank::day;
-use fen_accounting::bank_statement::{BankStatement, BankStatementError, NotBooked, last_balance, read};
+use fen_accounting::bank_statement::{BankStatement, BankStatementError, UnbookedReason, last_balance, read};
 
 /// Returns the booking date and the amount in minor units of each entry, per statement.
 fn entries(file: &str) -> Vec<Vec<(String, i128)>> {
@@ -107,13 +107,13 @@ fn interim_and_expected_entries_are_excluded_with_reason() {
         message(":61:2603020302EC9,00NTRFNONREF\n:61:2603020302C5,00NTRFNONREF", "C260302EUR105,00")
     );
     let statements = read(both.as_bytes()).unwrap();
-    let excluded = |statement: &BankStatement| -> Vec<(NotBooked, i128)> {
+    let excluded = |statement: &BankStatement| -> Vec<(UnbookedReason, i128)> {
         statement.skipped.iter().map(|(reason, entry)| (*reason, entry.amount)).collect()
     };
-    assert_eq!(excluded(&statements[0]), [(NotBooked::Interim, -42)]);
+    assert_eq!(excluded(&statements[0]), [(UnbookedReason::Interim, -42)]);
     assert_eq!(
         (excluded(&statements[1]), statements[1].entries.len()),
-        (vec![(NotBooked::Expected, 900)], 1)
+        (vec![(UnbookedReason::Expected, 900)], 1)
     );
     // A statement with a creation time is still a statement, not an interim report.
     let with_creation_time = message(":61:2603020302C5,00NTRFNONREF", "C260302EUR105,00")
@@ -142,13 +142,14 @@ fn account_matches_regardless_of_formatting() {
             message(":61:2603020302C5,00NTRFNONREF", "C260302EUR105,00").replace("00000000/0000000001", name);
         read(file.as_bytes()).unwrap().remove(0)
     };
-    assert!(statement_for("NL00BANK0000000001 EUR").belongs_to("nl00 bank 0000 0000 01"));
+    assert!(statement_for("NL00BANK0000000001 EUR").belongs_to_account("nl00 bank 0000 0000 01"));
     assert!(
-        statement_for("00000000/0000000001").belongs_to("0000000001")
-            && statement_for("1291.99.348EUR").belongs_to("129199348")
+        statement_for("00000000/0000000001").belongs_to_account("0000000001")
+            && statement_for("1291.99.348EUR").belongs_to_account("129199348")
     );
     assert!(
-        !statement_for("00000000/0000000001").belongs_to("0000000002") && !statement_for("1").belongs_to("")
+        !statement_for("00000000/0000000001").belongs_to_account("0000000002")
+            && !statement_for("1").belongs_to_account("")
     );
 }
 

@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Default retention period of key backups, in days.
-pub const KEY_RETENTION_DAYS: u32 = 30;
+pub const KEY_BACKUP_RETENTION_DAYS: u32 = 30;
 
 const MAGIC: &[u8; 16] = b"FEN CUSTOMERS 1\n";
 const FILE_PREFIX: &str = "customers-";
@@ -94,9 +94,9 @@ pub fn back_up(
         .map(|(dir, extension)| dir.join(name(extension)));
     let mut summary = CustomerBackupSummary::default();
     for dir in [&dirs.records, &dirs.keys] {
-        remove_abandoned_drafts(dir).map_err(path_error(dir))?;
+        remove_abandoned_temp_files(dir).map_err(path_error(dir))?;
     }
-    let mut record_backup = PendingBackup::create(&records, None).map_err(path_error(&records))?;
+    let mut record_backup = PartialBackupFile::create(&records, None).map_err(path_error(&records))?;
     // Keys are written last, so that a backup that is killed while it waits for a cluster leaves none behind.
     let (mut key_entries, mut cursor) = (Vec::new(), Some(0));
     while let Some(current) = cursor {
@@ -115,7 +115,7 @@ pub fn back_up(
         cursor = page.next;
     }
     let mut key_backup =
-        PendingBackup::create(&keys, dirs.encryption_keys.clone()).map_err(path_error(&keys))?;
+        PartialBackupFile::create(&keys, dirs.encryption_keys.clone()).map_err(path_error(&keys))?;
     key_entries.iter().try_for_each(|key| key_backup.write(key)).map_err(path_error(&dirs.keys))?;
     record_backup.finish().map_err(path_error(&dirs.records))?;
     key_backup.finish().map_err(path_error(&dirs.keys))?;
@@ -166,7 +166,7 @@ pub fn restore(from: &BackupDirs, into: &CustomerStore) -> Result<u64, Connectio
 }
 
 /// Deletes the drafts of backups that were killed. A running backup holds a lock on its drafts.
-fn remove_abandoned_drafts(dir: &Path) -> io::Result<()> {
+fn remove_abandoned_temp_files(dir: &Path) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     for (_, path) in list_backups(dir, ".draft")? {
         if !matches!(File::open(&path)?.try_lock(), Err(fs::TryLockError::WouldBlock)) {
@@ -177,9 +177,9 @@ fn remove_abandoned_drafts(dir: &Path) -> io::Result<()> {
 }
 
 /// The temporary name of a backup file. Dropping it deletes the file, unless it has been renamed.
-struct DraftPath(PathBuf);
+struct TempBackupPath(PathBuf);
 
-impl Drop for DraftPath {
+impl Drop for TempBackupPath {
     fn drop(&mut self) {
         // If this fails, the next backup deletes the file.
         let _ignored = fs::remove_file(&self.0);
@@ -187,9 +187,9 @@ impl Drop for DraftPath {
 }
 
 /// A backup file being written. It is renamed to its final name once it is complete.
-struct PendingBackup {
+struct PartialBackupFile {
     path: PathBuf,
-    draft: DraftPath,
+    draft: TempBackupPath,
     writer: BackupWriter,
     bytes: Vec<u8>,
 }
@@ -199,10 +199,10 @@ enum BackupWriter {
     Encrypted(EncryptedWriter<BufWriter<File>>),
 }
 
-impl PendingBackup {
+impl PartialBackupFile {
     fn create(path: &Path, keys: Option<Arc<Keys>>) -> io::Result<Self> {
         let file = File::create_new(path.with_extension("draft"))?;
-        let draft = DraftPath(path.with_extension("draft"));
+        let draft = TempBackupPath(path.with_extension("draft"));
         // Some network file systems have no locks.
         let _locked = file.try_lock();
         let file = BufWriter::new(file);
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn failed_backup_leaves_no_draft_and_removes_abandoned_ones() {
+    fn failed_backup_removes_its_own_and_abandoned_temp_files() {
         struct Unreachable;
         impl CustomerFile for Unreachable {
             fn execute(&self, _request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {

@@ -9,22 +9,22 @@
 //! it occurs in most names.
 
 /// Number of columns, each shared by several bigrams: 16 bytes per customer.
-const COLUMN_COUNT: usize = 128;
+const BIGRAM_COLUMN_COUNT: usize = 128;
 /// Number of words, of 64 customers each, per column and block. Together they fill one CPU cache line.
-const WORDS_PER_COLUMN: usize = 8;
+const BITMAP_WORDS_PER_COLUMN: usize = 8;
 const WORD_BITS: usize = 64;
 
 /// The bits of a block's customers in one column.
 #[derive(Clone, Copy)]
 #[repr(align(64))]
-struct ColumnBits([u64; WORDS_PER_COLUMN]);
+struct BigramColumnBitmap([u64; BITMAP_WORDS_PER_COLUMN]);
 
 /// Returns the distinct columns of the bigrams in `text`.
 pub(crate) fn bigram_columns(text: &str) -> Vec<usize> {
     let column = |first: char, second: char| {
         let pair = u64::from(u32::from(first)) << 32 | u64::from(u32::from(second));
         let hash = (pair ^ pair >> 29).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 57;
-        usize::try_from(hash).unwrap_or(0) % COLUMN_COUNT
+        usize::try_from(hash).unwrap_or(0) % BIGRAM_COLUMN_COUNT
     };
     let is_rare = |character: &char| !character.is_ascii_lowercase() && *character != '\n';
     let unigrams = text.chars().filter(is_rare).map(|character| column('\0', character));
@@ -37,15 +37,18 @@ pub(crate) fn bigram_columns(text: &str) -> Vec<usize> {
 
 /// The bigram filter; see the module documentation. Customers are identified by increasing indices.
 #[derive(Default)]
-pub(crate) struct BigramFilter(Vec<Box<[ColumnBits; COLUMN_COUNT]>>);
+pub(crate) struct BigramFilter(Vec<Box<[BigramColumnBitmap; BIGRAM_COLUMN_COUNT]>>);
 
 impl BigramFilter {
     /// Adds a customer with the given names.
     pub(crate) fn add_customer(&mut self, index: usize, names: &str) {
-        let (block, word, bit) =
-            (index / (WORDS_PER_COLUMN * WORD_BITS), index / WORD_BITS % WORDS_PER_COLUMN, index % WORD_BITS);
+        let (block, word, bit) = (
+            index / (BITMAP_WORDS_PER_COLUMN * WORD_BITS),
+            index / WORD_BITS % BITMAP_WORDS_PER_COLUMN,
+            index % WORD_BITS,
+        );
         while self.0.len() <= block {
-            self.0.push(Box::new([ColumnBits([0; WORDS_PER_COLUMN]); COLUMN_COUNT]));
+            self.0.push(Box::new([BigramColumnBitmap([0; BITMAP_WORDS_PER_COLUMN]); BIGRAM_COLUMN_COUNT]));
         }
         for column in bigram_columns(names) {
             self.0[block][column].0[word] |= 1 << bit;
@@ -54,9 +57,9 @@ impl BigramFilter {
 
     /// Removes the customer at this index from the filter.
     pub(crate) fn remove(&mut self, index: usize) {
-        if let Some(block) = self.0.get_mut(index / (WORDS_PER_COLUMN * WORD_BITS)) {
+        if let Some(block) = self.0.get_mut(index / (BITMAP_WORDS_PER_COLUMN * WORD_BITS)) {
             for column in block.iter_mut() {
-                column.0[index / WORD_BITS % WORDS_PER_COLUMN] &= !(1 << (index % WORD_BITS));
+                column.0[index / WORD_BITS % BITMAP_WORDS_PER_COLUMN] &= !(1 << (index % WORD_BITS));
             }
         }
     }
@@ -65,7 +68,7 @@ impl BigramFilter {
     /// every index of each block.
     pub(crate) fn candidates(&self, columns: &[usize]) -> impl Iterator<Item = usize> {
         self.0.iter().enumerate().flat_map(move |(block_index, block)| {
-            let mut intersection = [u64::MAX; WORDS_PER_COLUMN];
+            let mut intersection = [u64::MAX; BITMAP_WORDS_PER_COLUMN];
             for column in columns {
                 intersection
                     .iter_mut()
@@ -73,7 +76,7 @@ impl BigramFilter {
                     .for_each(|(intersection, bits)| *intersection &= bits);
             }
             let indices = move |(word, bits): (usize, u64)| {
-                let first = (block_index * WORDS_PER_COLUMN + word) * WORD_BITS;
+                let first = (block_index * BITMAP_WORDS_PER_COLUMN + word) * WORD_BITS;
                 set_bits(bits).map(move |bit| first + bit)
             };
             intersection.into_iter().enumerate().flat_map(indices)

@@ -1,11 +1,11 @@
 //! A directory of entries of one kind, with operations to read, search, update and compare them with other
 //! nodes.
 //!
-//! [`EntryTable`] manages the files and [`NameIndex`] maps names to entries. Both are loaded on first use.
+//! [`EntryFileIndex`] manages the files and [`NameIndex`] maps names to entries. Both are loaded on first use.
 //! **Limits.** Memory use is about 80 bytes per customer, including names.
 
 use crate::details::{CustomerDetails, DetailField};
-use crate::entry_table::EntryTable;
+use crate::entry_table::EntryFileIndex;
 use crate::names::{NameIndex, NameQuery};
 use crate::sealed::{EntryKind, SealedEntry};
 use std::collections::{BTreeMap, HashMap};
@@ -14,32 +14,35 @@ use std::path::PathBuf;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
 /// The entries of one kind. See the module documentation.
-pub(crate) struct EntryStore {
+pub(crate) struct EncryptedEntryStore {
     kind: EntryKind,
     dir: PathBuf,
     /// Loaded on the first request.
-    table: RwLock<Option<EntryTable>>,
+    table: RwLock<Option<EntryFileIndex>>,
     /// Built by the first search. Lock order: after `table`.
     names: RwLock<Option<NameIndex>>,
     /// Distinguishes versions created by different nodes.
     node: u8,
 }
 
-impl EntryStore {
+impl EncryptedEntryStore {
     /// Creates a store for a directory, which need not exist yet. `node` is 0 for a single-machine ledger.
     pub(crate) fn new(kind: EntryKind, dir: PathBuf, node: u64) -> Self {
         let node = u8::try_from(node & 0xff).unwrap_or(0);
         Self { kind, dir, table: RwLock::default(), names: RwLock::default(), node }
     }
 
-    fn with_table<T>(&self, operation: impl FnOnce(&EntryTable) -> io::Result<T>) -> io::Result<T> {
-        let is_loaded = |table: &RwLockReadGuard<'_, Option<EntryTable>>| table.is_some();
+    fn with_loaded_table<T>(
+        &self,
+        operation: impl FnOnce(&EntryFileIndex) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let is_loaded = |table: &RwLockReadGuard<'_, Option<EntryFileIndex>>| table.is_some();
         let mut table = self.table.read().unwrap_or_else(PoisonError::into_inner);
         if !is_loaded(&table) {
             drop(table);
             let mut write_guard = self.table.write().unwrap_or_else(PoisonError::into_inner);
             if write_guard.is_none() {
-                *write_guard = Some(EntryTable::load(&self.dir)?);
+                *write_guard = Some(EntryFileIndex::load(&self.dir)?);
             }
             drop(write_guard);
             table = self.table.read().unwrap_or_else(PoisonError::into_inner);
@@ -52,7 +55,7 @@ impl EntryStore {
     /// # Errors
     /// Returns an error if the files cannot be read. The same applies to the methods below.
     pub(crate) fn read(&self, number: u64) -> io::Result<Option<CustomerDetails>> {
-        let encrypted = self.with_table(|table| table.encrypted_entry(self.kind, number))?;
+        let encrypted = self.with_loaded_table(|table| table.encrypted_entry(self.kind, number))?;
         encrypted.filter(|encrypted| !encrypted.is_erased()).map(SealedEntry::open).transpose()
     }
 
@@ -64,7 +67,7 @@ impl EntryStore {
         limit: usize,
     ) -> io::Result<Vec<(u64, CustomerDetails)>> {
         let Some(query) = NameQuery::parse(text) else { return Ok(Vec::new()) };
-        self.with_table(|table| {
+        self.with_loaded_table(|table| {
             let mut names = self.names.read().unwrap_or_else(PoisonError::into_inner);
             if names.is_none() {
                 drop(names);
@@ -102,7 +105,7 @@ impl EntryStore {
         changes: BTreeMap<u64, CustomerDetails>,
         now: u64,
     ) -> io::Result<Vec<SealedEntry>> {
-        self.with_table(|table| {
+        self.with_loaded_table(|table| {
             let encrypted_entries = changes.into_iter().map(|(number, changes)| {
                 let existing = table.encrypted_entry(self.kind, number)?;
                 let version = self.next_version(existing.as_ref(), now);
@@ -128,7 +131,7 @@ impl EntryStore {
 
     /// Returns the tombstone that erases an entry, or `None` if the entry does not exist.
     pub(crate) fn prepare_erasure(&self, number: u64, now: u64) -> io::Result<Option<SealedEntry>> {
-        let existing = self.with_table(|table| table.encrypted_entry(self.kind, number))?;
+        let existing = self.with_loaded_table(|table| table.encrypted_entry(self.kind, number))?;
         let existing = existing.filter(|existing| !existing.is_erased());
         Ok(existing.map(|existing| {
             SealedEntry::tombstone((self.kind, number), self.next_version(Some(&existing), now))
@@ -142,11 +145,11 @@ impl EntryStore {
             return Ok(0);
         }
         // Ensure that the table is loaded.
-        self.with_table(|_| Ok(()))?;
+        self.with_loaded_table(|_| Ok(()))?;
         let mut guard = self.table.write().unwrap_or_else(PoisonError::into_inner);
         let table = guard.as_mut().ok_or_else(|| io::Error::other("the customer file is not loaded"))?;
         let is_newer = |customer: &SealedEntry| {
-            table.row_of(customer.number).is_none_or(|row| table.rows[row].1 < customer.version)
+            table.row_of_customer(customer.number).is_none_or(|row| table.rows[row].1 < customer.version)
         };
         let customers: Vec<SealedEntry> = customers.into_iter().filter(is_newer).collect();
         if customers.is_empty() {
@@ -179,17 +182,17 @@ impl EntryStore {
     /// Returns one digest per bucket. Two stores with the same entries in a bucket have the same digest for
     /// it.
     pub(crate) fn bucket_digests(&self) -> io::Result<Vec<u64>> {
-        self.with_table(|table| Ok(table.digests.clone()))
+        self.with_loaded_table(|table| Ok(table.digests.clone()))
     }
 
     /// Returns the number and version of each entry in a bucket.
     pub(crate) fn bucket_versions(&self, bucket: usize) -> io::Result<Vec<(u64, u64)>> {
-        self.with_table(|table| Ok(table.bucket_versions(bucket)))
+        self.with_loaded_table(|table| Ok(table.bucket_versions(bucket)))
     }
 
     /// Returns entries in their stored, encrypted form, for another node or a backup.
     pub(crate) fn encrypted_entries(&self, numbers: &[u64]) -> io::Result<Vec<SealedEntry>> {
-        self.with_table(|table| {
+        self.with_loaded_table(|table| {
             numbers
                 .iter()
                 .filter_map(|number| table.encrypted_entry(self.kind, *number).transpose())

@@ -22,7 +22,7 @@ use std::thread;
 pub(crate) const BUCKET_COUNT: usize = 4_096;
 
 const MAGIC: &[u8; 16] = b"FEN CUSTOMERS 1\n";
-const ENTRY_BYTES: usize = 64;
+const KEY_ENTRY_BYTES: usize = 64;
 
 /// Read-ahead size for scans of all customers.
 const READ_AHEAD_BYTES: usize = 1 << 20;
@@ -32,7 +32,7 @@ const ROWS_PER_THREAD_MIN: usize = 10_000;
 
 /// An entry's key and the location of its content.
 #[derive(Clone, Copy)]
-struct KeyEntry {
+struct KeyFileEntry {
     number: u64,
     version: u64,
     offset: u64,
@@ -40,9 +40,9 @@ struct KeyEntry {
     key: [u8; 32],
 }
 
-impl KeyEntry {
-    fn encode(&self) -> [u8; ENTRY_BYTES] {
-        let mut bytes = [0; ENTRY_BYTES];
+impl KeyFileEntry {
+    fn encode(&self) -> [u8; KEY_ENTRY_BYTES] {
+        let mut bytes = [0; KEY_ENTRY_BYTES];
         bytes[..8].copy_from_slice(&self.number.to_le_bytes());
         bytes[8..16].copy_from_slice(&self.version.to_le_bytes());
         bytes[16..24].copy_from_slice(&self.offset.to_le_bytes());
@@ -55,7 +55,7 @@ impl KeyEntry {
 
     /// Decodes an entry. Returns `None` if it was only partially written.
     fn decode(bytes: &[u8]) -> Option<Self> {
-        let bytes: &[u8; ENTRY_BYTES] = bytes.try_into().ok()?;
+        let bytes: &[u8; KEY_ENTRY_BYTES] = bytes.try_into().ok()?;
         let read_u64 = |from: usize| bytes[from..from + 8].try_into().map_or(0, u64::from_le_bytes);
         let read_u32 = |from: usize| bytes[from..from + 4].try_into().map_or(0, u32::from_le_bytes);
         let key = bytes[28..60].try_into().ok()?;
@@ -75,17 +75,17 @@ impl KeyEntry {
 
 /// Returns the offset of a row in the `keys` file.
 fn key_offset(row: usize) -> u64 {
-    (row as u64 + 1) * ENTRY_BYTES as u64
+    (row as u64 + 1) * KEY_ENTRY_BYTES as u64
 }
 
 /// Reads a file sequentially with a large read-ahead buffer.
-struct ForwardReader<'a> {
+struct ReadAheadReader<'a> {
     file: &'a File,
     buffer_offset: u64,
     bytes: Vec<u8>,
 }
 
-impl<'a> ForwardReader<'a> {
+impl<'a> ReadAheadReader<'a> {
     fn new(file: &'a File) -> Self {
         Self { file, buffer_offset: 0, bytes: Vec::new() }
     }
@@ -114,7 +114,7 @@ impl<'a> ForwardReader<'a> {
 pub(crate) type EntryVersion = (u64, u64);
 
 /// The in-memory index of the files.
-pub(crate) struct EntryTable {
+pub(crate) struct EntryFileIndex {
     /// The `keys` and `records` files; `None` until the first customer is written.
     files: Option<(File, File)>,
     /// Number and version of each entry, indexed by row.
@@ -146,7 +146,7 @@ fn open_file(path: &Path, is_new: bool) -> io::Result<File> {
     OpenOptions::new().read(true).write(true).create_new(is_new).mode(0o600).open(path)
 }
 
-impl Default for EntryTable {
+impl Default for EntryFileIndex {
     fn default() -> Self {
         let (buckets, digests) = (vec![Vec::new(); BUCKET_COUNT], vec![0; BUCKET_COUNT]);
         Self { files: None, rows: Vec::new(), buckets, digests, end: 0 }
@@ -157,7 +157,7 @@ fn to_index(row: u32) -> usize {
     usize::try_from(row).unwrap_or(usize::MAX)
 }
 
-impl EntryTable {
+impl EntryFileIndex {
     pub(crate) fn load(dir: &Path) -> io::Result<Self> {
         let keys = match open_file(&dir.join("keys"), false) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -174,14 +174,14 @@ impl EntryTable {
             )));
         }
         let records = open_file(&dir.join("records"), false)?;
-        let count = usize::try_from(keys.metadata()?.len()).map_err(io::Error::other)? / ENTRY_BYTES;
+        let count = usize::try_from(keys.metadata()?.len()).map_err(io::Error::other)? / KEY_ENTRY_BYTES;
         let count = count.saturating_sub(1);
         let end = records.metadata()?.len();
         let mut table = Self { rows: Vec::with_capacity(count), end, ..Self::default() };
-        let mut reader = ForwardReader::new(&keys);
+        let mut reader = ReadAheadReader::new(&keys);
         for row in 0..count {
             // A partially written entry belongs to no customer. Other nodes still have that customer.
-            let entry = KeyEntry::decode(reader.read(key_offset(row), ENTRY_BYTES)?);
+            let entry = KeyFileEntry::decode(reader.read(key_offset(row), KEY_ENTRY_BYTES)?);
             let entry_version = entry.map_or((0, 0), |entry| (entry.number, entry.version));
             table.rows.push(entry_version);
             if entry_version.0 != 0 {
@@ -209,7 +209,7 @@ impl EntryTable {
             }
             let records = open_file(&dir.join("records"), true)?;
             let keys = open_file(&temp_path, true)?;
-            let mut header = [0; ENTRY_BYTES];
+            let mut header = [0; KEY_ENTRY_BYTES];
             header[..MAGIC.len()].copy_from_slice(MAGIC);
             keys.write_all_at(&header, 0)?;
             keys.sync_all()?;
@@ -225,7 +225,7 @@ impl EntryTable {
         self.buckets[bucket_of(number)].binary_search_by_key(&number, |row| self.rows[to_index(*row)].0)
     }
 
-    pub(crate) fn row_of(&self, number: u64) -> Option<usize> {
+    pub(crate) fn row_of_customer(&self, number: u64) -> Option<usize> {
         self.find_in_bucket(number).ok().map(|position| to_index(self.buckets[bucket_of(number)][position]))
     }
 
@@ -234,18 +234,18 @@ impl EntryTable {
         self.buckets.get(bucket).into_iter().flatten().map(|row| self.rows[to_index(*row)]).collect()
     }
 
-    fn read_key_entry(&self, row: usize) -> io::Result<Option<KeyEntry>> {
+    fn read_key_entry(&self, row: usize) -> io::Result<Option<KeyFileEntry>> {
         let Some((keys, _)) = &self.files else { return Ok(None) };
-        let mut bytes = [0; ENTRY_BYTES];
+        let mut bytes = [0; KEY_ENTRY_BYTES];
         keys.read_exact_at(&mut bytes, key_offset(row))?;
-        Ok(KeyEntry::decode(&bytes))
+        Ok(KeyFileEntry::decode(&bytes))
     }
 
     pub(crate) fn encrypted_entry(&self, kind: EntryKind, number: u64) -> io::Result<Option<SealedEntry>> {
-        let Some((row, (_, records))) = self.row_of(number).zip(self.files.as_ref()) else {
+        let Some((row, (_, records))) = self.row_of_customer(number).zip(self.files.as_ref()) else {
             return Ok(None);
         };
-        let Some(KeyEntry { version, offset, length, key, .. }) = self.read_key_entry(row)? else {
+        let Some(KeyFileEntry { version, offset, length, key, .. }) = self.read_key_entry(row)? else {
             return Ok(None);
         };
         let mut content = vec![0; usize::try_from(length).map_err(io::Error::other)?];
@@ -258,10 +258,12 @@ impl EntryTable {
     fn index_names(&self, kind: EntryKind, rows: Range<usize>) -> io::Result<NameIndex> {
         let mut index = NameIndex::default();
         let Some((keys, records)) = &self.files else { return Ok(index) };
-        let (mut keys, mut records) = (ForwardReader::new(keys), ForwardReader::new(records));
+        let (mut keys, mut records) = (ReadAheadReader::new(keys), ReadAheadReader::new(records));
         for row in rows {
-            let Some(entry) = KeyEntry::decode(keys.read(key_offset(row), ENTRY_BYTES)?) else { continue };
-            let KeyEntry { number, version, offset, length, key } = entry;
+            let Some(entry) = KeyFileEntry::decode(keys.read(key_offset(row), KEY_ENTRY_BYTES)?) else {
+                continue;
+            };
+            let KeyFileEntry { number, version, offset, length, key } = entry;
             let content = records.read(offset, usize::try_from(length).map_err(io::Error::other)?)?.to_vec();
             if let (false, Ok(details)) =
                 (content.is_empty(), SealedEntry { kind, number, version, key, content }.open())
@@ -290,7 +292,7 @@ impl EntryTable {
     }
 }
 
-impl EntryTable {
+impl EntryFileIndex {
     /// Writes customers and returns the row of each. None may be older than its stored version.
     pub(crate) fn write(&mut self, customers: &[SealedEntry]) -> io::Result<Vec<u32>> {
         let Some((keys, records)) = &self.files else { return Err(io::ErrorKind::NotFound.into()) };
@@ -306,7 +308,7 @@ impl EntryTable {
         for customer in customers {
             let length = u32::try_from(customer.content.len()).map_err(io::Error::other)?;
             let (number, version) = (customer.number, customer.version);
-            let entry = KeyEntry { number, version, offset, length, key: customer.key }.encode();
+            let entry = KeyFileEntry { number, version, offset, length, key: customer.key }.encode();
             offset += u64::from(length);
             let bucket = bucket_of(number);
             let row = match self.find_in_bucket(number) {
@@ -326,10 +328,10 @@ impl EntryTable {
                 self.digests[bucket] ^= entry_digest(previous);
                 if row_index >= first_new {
                     // The same customer occurs twice in this batch.
-                    let from = (row_index - first_new) * ENTRY_BYTES;
-                    appended[from..from + ENTRY_BYTES].copy_from_slice(&entry);
+                    let from = (row_index - first_new) * KEY_ENTRY_BYTES;
+                    appended[from..from + KEY_ENTRY_BYTES].copy_from_slice(&entry);
                 } else {
-                    overwrite_erased((keys, records), row_index, customer)?;
+                    zero_erased_customer((keys, records), row_index, customer)?;
                     keys.write_all_at(&entry, key_offset(row_index))?;
                 }
             }
@@ -344,13 +346,17 @@ impl EntryTable {
 }
 
 /// Overwrites the previous content of an erased customer with zeros.
-fn overwrite_erased((keys, records): (&File, &File), row: usize, customer: &SealedEntry) -> io::Result<()> {
+fn zero_erased_customer(
+    (keys, records): (&File, &File),
+    row: usize,
+    customer: &SealedEntry,
+) -> io::Result<()> {
     if !customer.is_erased() {
         return Ok(());
     }
-    let mut bytes = [0; ENTRY_BYTES];
+    let mut bytes = [0; KEY_ENTRY_BYTES];
     keys.read_exact_at(&mut bytes, key_offset(row))?;
-    if let Some(previous) = KeyEntry::decode(&bytes) {
+    if let Some(previous) = KeyFileEntry::decode(&bytes) {
         let length = usize::try_from(previous.end_offset() - previous.offset).map_err(io::Error::other)?;
         records.write_all_at(&vec![0; length], previous.offset)?;
     }

@@ -53,7 +53,7 @@ impl<R: Read> CustomerImport<R> {
     /// Returns an error if a required column is missing or the file cannot be read.
     pub fn open(reader: R, encoding: Option<TextEncoding>) -> Result<Self, HeaderError> {
         let names = KNOWN_COLUMN_NAMES.iter().flat_map(|(_, names)| names.iter());
-        let names = names.flat_map(|name| [(*name).to_owned(), column_key(name)]);
+        let names = names.flat_map(|name| [(*name).to_owned(), normalize_column_name(name)]);
         let form = TableConfig {
             encoding,
             columns: names.collect(),
@@ -61,9 +61,9 @@ impl<R: Read> CustomerImport<R> {
             ..TableConfig::default()
         };
         let table = TableReader::open(reader, &form).map_err(HeaderError::Table)?;
-        let header: Vec<String> = table.header().iter().map(|name| column_key(name)).collect();
+        let header: Vec<String> = table.header().iter().map(|name| normalize_column_name(name)).collect();
         let column_indices = |name: &&str| {
-            let key = column_key(name);
+            let key = normalize_column_name(name);
             (0..header.len()).filter(|index| header[*index] == key).collect::<Vec<usize>>()
         };
         let (mut number, mut columns) = (None, Vec::new());
@@ -143,7 +143,7 @@ impl<R: Read> CustomerImport<R> {
                 return Err(row_error(RowError::TruncatedField { field, cell: (*cell).to_owned() }));
             }
             let text = if field == DetailField::Name {
-                let mut names = distinct_row_names(&cells, &self.columns).into_iter();
+                let mut names = distinct_customer_names(&cells, &self.columns).into_iter();
                 let name = names.next().unwrap_or_default();
                 further_names.extend(names);
                 name
@@ -177,7 +177,7 @@ impl<R: Read> CustomerImport<R> {
 
 /// Reduces a column name to its letters and digits, so that `CustomerID` equals `customer id` and `E Mail` equals
 /// `e-mail`.
-fn column_key(name: &str) -> String {
+fn normalize_column_name(name: &str) -> String {
     canonical_name(name).chars().filter(|character| character.is_alphanumeric()).collect()
 }
 
@@ -185,7 +185,10 @@ fn column_key(name: &str) -> String {
 ///
 /// Beside a column of first names, `Name` holds the family name, and beside a column of family names it holds
 /// the first name, unless it already contains the other part.
-fn distinct_row_names(cells: &[(CustomerColumn, &str)], columns: &[(usize, CustomerColumn)]) -> Vec<String> {
+fn distinct_customer_names(
+    cells: &[(CustomerColumn, &str)],
+    columns: &[(usize, CustomerColumn)],
+) -> Vec<String> {
     const NAME_COLUMN: CustomerColumn = CustomerColumn::Field(DetailField::Name);
     let values = |target| cells.iter().filter(move |(column, _)| *column == target).map(|(_, cell)| *cell);
     let has_column = |target| columns.iter().any(|(_, column)| *column == target);
@@ -198,9 +201,9 @@ fn distinct_row_names(cells: &[(CustomerColumn, &str)], columns: &[(usize, Custo
                 && (canonical_name(name) == canonical_name(part) || !contains_all_words(name, part))
         };
         if !has_column(CustomerColumn::LastName) && lacks(&first) {
-            *name = join_name(&first, name);
+            *name = join_first_and_last_name(&first, name);
         } else if !has_column(CustomerColumn::FirstName) && lacks(&last) {
-            *name = join_name(name, &last);
+            *name = join_first_and_last_name(name, &last);
         }
     }
     // Of a name column and a company column, the one further left gives the main name.
@@ -208,7 +211,7 @@ fn distinct_row_names(cells: &[(CustomerColumn, &str)], columns: &[(usize, Custo
     let is_company_first = position(CustomerColumn::Company) < position(NAME_COLUMN);
     let at = if is_company_first { 0 } else { names.len() };
     names.splice(at..at, values(CustomerColumn::Company).map(str::to_owned));
-    names.push(join_name(&first, &last));
+    names.push(join_first_and_last_name(&first, &last));
     let mut distinct: Vec<String> = Vec::new();
     for name in names {
         if !name.is_empty() && !distinct.iter().any(|earlier| contains_all_words(earlier, &name)) {
@@ -234,7 +237,7 @@ fn contains_all_words(name: &str, part: &str) -> bool {
 }
 
 /// Joins the parts of a name. Chinese names start with the family name and have no space.
-fn join_name(first: &str, last: &str) -> String {
+fn join_first_and_last_name(first: &str, last: &str) -> String {
     if is_chinese(last) { format!("{last}{first}") } else { format!("{first} {last}").trim().to_owned() }
 }
 
@@ -257,7 +260,7 @@ fn parse_identity_numbers(cells: &[(CustomerColumn, &str)]) -> Result<String, Ro
             && number.bytes().all(|byte| byte.is_ascii_digit());
         is_long
             && number[SPREADSHEET_PRECISION_DIGITS..].bytes().all(|byte| byte == b'0')
-            && !is_identity_card(number)
+            && !is_valid_chinese_id_number(number)
     };
     match numbers.iter().find(is_rounded) {
         Some(number) => {
@@ -268,14 +271,14 @@ fn parse_identity_numbers(cells: &[(CustomerColumn, &str)]) -> Result<String, Ro
 }
 
 /// Returns whether the last digit is a valid check digit of a Chinese identity card number (GB 11643).
-fn is_identity_card(number: &str) -> bool {
+fn is_valid_chinese_id_number(number: &str) -> bool {
     const CHECK_DIGIT_WEIGHTS: [u32; 18] = [7, 9, 10, 5, 8, 4, 2, 1, 6, 3, 7, 9, 10, 5, 8, 4, 2, 1];
     let digits = number.bytes().map(|byte| u32::from(byte - b'0'));
     number.len() == 18
         && digits.zip(CHECK_DIGIT_WEIGHTS).map(|(digit, weight)| digit * weight).sum::<u32>() % 11 == 1
 }
 
-fn narrow_digit(character: char) -> char {
+fn to_half_width_digit(character: char) -> char {
     let digit = u32::from(character).checked_sub(u32::from('０'));
     digit.and_then(|digit| char::from_digit(digit, 10)).unwrap_or(character)
 }
@@ -286,7 +289,7 @@ fn parse_customer_number(cell: &str) -> Result<u64, RowError> {
         return Err(RowError::TruncatedNumber(cell.to_owned()));
     }
     // Chinese and Japanese input methods type full-width digits.
-    let narrow: String = cell.chars().map(narrow_digit).collect();
+    let narrow: String = cell.chars().map(to_half_width_digit).collect();
     let plain = parse_formatted_integer(&narrow).map_or(narrow.as_str().into(), |(digits, _)| digits);
     let digits = strip_leading_zeros(&plain).unwrap_or(&plain);
     let number = digits.parse().ok().filter(|number| *number > 0);
@@ -341,7 +344,10 @@ mod tests {
             "{results:?}"
         );
         assert_eq!(results[3], "4 D |  | 3201234567890010");
-        assert!(is_identity_card("440524188001010014") && !is_identity_card("440301199003071000"));
+        assert!(
+            is_valid_chinese_id_number("440524188001010014")
+                && !is_valid_chinese_id_number("440301199003071000")
+        );
     }
 
     #[test]
@@ -405,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn error_that_ends_the_import_says_so() {
+    fn fatal_row_error_reports_that_the_rest_is_unread() {
         let results = describe_imported_rows(&format!("id,name\n1,{}\n2,B\n", "x".repeat(2 << 20)));
         assert!(
             results.len() == 1 && results[0].ends_with("the rest of the file was not read)"),

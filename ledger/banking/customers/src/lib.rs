@@ -38,9 +38,9 @@ pub use contact_notes::{ContactNote, ContactNoteError};
 pub use details::{CONTACT_NOTES_MAX, CustomerDetails, DetailError, DetailField};
 pub use import::{CustomerImport, HeaderError, ImportedRow, RowError};
 pub use request::{
-    ClusterRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, EntryPage, FoundCustomer,
-    TooManyCustomersError, export_bucket, text_key,
+    ClusterCustomerRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, CustomerSearchHit,
+    EntryPage, TooManyCustomersError, export_bucket, payment_purpose_key,
 };
-pub use sealed::{EntryKey, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
+pub use sealed::{EntryEncryptionKey, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 pub use search::SearchIndex;
-pub use store::{CustomerStore, build_purpose_entry};
+pub use store::{CustomerStore, build_payment_purpose_entry};

@@ -27,7 +27,7 @@ const NAME_SEPARATOR: u8 = b'\n';
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// Minimum length of an identity or telephone number.
-const NUMBER_LENGTH_MIN: usize = 5;
+const ID_OR_PHONE_LENGTH_MIN: usize = 5;
 
 /// Normalises text for comparison: only letters and digits, case-folded and without accents.
 fn normalize(text: &str) -> String {
@@ -40,14 +40,14 @@ fn normalize(text: &str) -> String {
             .filter(|character| !is_combining_mark(*character))
             .nfc()
             .collect::<String>();
-        respell(&unaccented, plain_spelling)
+        transliterate_with(&unaccented, ascii_transliteration)
     };
     characters.retain(char::is_alphanumeric);
     characters
 }
 
 /// Returns how a letter that Unicode does not decompose is typed on a keyboard that lacks it.
-fn plain_spelling(letter: char) -> Option<&'static str> {
+fn ascii_transliteration(letter: char) -> Option<&'static str> {
     Some(match letter {
         'ł' => "l",
         'ø' => "o",
@@ -67,7 +67,7 @@ fn plain_spelling(letter: char) -> Option<&'static str> {
 }
 
 /// Returns the two-letter spelling that passports use for a letter.
-fn passport_spelling(letter: char) -> Option<&'static str> {
+fn passport_transliteration(letter: char) -> Option<&'static str> {
     Some(match letter {
         'ä' => "ae",
         'ö' | 'ø' => "oe",
@@ -78,7 +78,7 @@ fn passport_spelling(letter: char) -> Option<&'static str> {
     })
 }
 
-fn respell(text: &str, spelling: fn(char) -> Option<&'static str>) -> String {
+fn transliterate_with(text: &str, spelling: fn(char) -> Option<&'static str>) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.chars() {
         match spelling(letter) {
@@ -93,15 +93,18 @@ fn respell(text: &str, spelling: fn(char) -> Option<&'static str>) -> String {
 fn name_spellings(details: &CustomerDetails) -> impl Iterator<Item = String> {
     [DetailField::Name, DetailField::OtherName].into_iter().flat_map(move |field| {
         let name = details.get(field);
-        let has_other =
-            name.chars().flat_map(char::to_lowercase).any(|letter| passport_spelling(letter).is_some());
-        let other = has_other.then(|| normalize(&respell(&name.to_lowercase(), passport_spelling)));
+        let has_other = name
+            .chars()
+            .flat_map(char::to_lowercase)
+            .any(|letter| passport_transliteration(letter).is_some());
+        let other =
+            has_other.then(|| normalize(&transliterate_with(&name.to_lowercase(), passport_transliteration)));
         std::iter::once(normalize(name)).chain(other)
     })
 }
 
 /// Returns the individual identity and telephone numbers of the fields that list several.
-fn listed_numbers(details: &CustomerDetails) -> impl Iterator<Item = &str> {
+fn listed_id_and_phone_numbers(details: &CustomerDetails) -> impl Iterator<Item = &str> {
     const NUMBER_LIST_SEPARATORS: [char; 6] = [',', ';', '/', '\n', '，', '、'];
     let fields = [DetailField::Identity, DetailField::Phone].map(|field| details.get(field));
     // A slash may also be part of a number, as in 030/123456.
@@ -110,9 +113,9 @@ fn listed_numbers(details: &CustomerDetails) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the hash used to match a number in full, or 0 if the text is not such a number.
-fn hash_number(number: &str) -> u32 {
+fn hash_id_or_phone_number(number: &str) -> u32 {
     let number = normalize(number);
-    let is_number = number.len() >= NUMBER_LENGTH_MIN && number.contains(char::is_numeric);
+    let is_number = number.len() >= ID_OR_PHONE_LENGTH_MIN && number.contains(char::is_numeric);
     if is_number { crc32c::crc32c(number.as_bytes()).max(1) } else { 0 }
 }
 
@@ -132,7 +135,8 @@ impl NameQuery {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let text: String = text.nfc().collect();
         let query = Self::parse_literal(&text)?;
-        let passport = Self::parse_literal(&respell(&text.to_lowercase(), passport_spelling));
+        let passport =
+            Self::parse_literal(&transliterate_with(&text.to_lowercase(), passport_transliteration));
         Some(Self {
             passport: passport.filter(|other| other.full_text != query.full_text).map(Box::new),
             ..query
@@ -150,7 +154,7 @@ impl NameQuery {
         (!words.is_empty()).then(|| Self {
             full_text: normalize(text),
             words,
-            number_hash: hash_number(text),
+            number_hash: hash_id_or_phone_number(text),
             passport: None,
         })
     }
@@ -162,13 +166,13 @@ impl NameQuery {
         self.words.iter().all(|word| names.contains(word))
             || is_number(details.get(DetailField::Identity))
             || is_number(details.get(DetailField::Phone))
-            || listed_numbers(details).any(is_number)
+            || listed_id_and_phone_numbers(details).any(is_number)
             || self.passport.as_ref().is_some_and(|passport| passport.matches(details))
     }
 }
 
 /// A chunk of names, each with its customer's row.
-struct NameChunk {
+struct NameIndexChunk {
     text: Vec<u8>,
     /// The offset of the separator that precedes each customer's names.
     starts: Vec<u32>,
@@ -182,7 +186,7 @@ struct NameChunk {
     bigrams: BigramFilter,
 }
 
-impl NameChunk {
+impl NameIndexChunk {
     fn new() -> Self {
         Self {
             text: vec![NAME_SEPARATOR],
@@ -203,7 +207,11 @@ impl NameChunk {
 
     /// Returns the customers whose names contain all of `parts`, stopping once the matches from all chunks
     /// reach the limit.
-    fn find_matching_rows(&self, parts: &NameParts<'_>, (found, limit): (&AtomicUsize, usize)) -> Vec<u32> {
+    fn find_matching_rows(
+        &self,
+        parts: &RequiredSubstrings<'_>,
+        (found, limit): (&AtomicUsize, usize),
+    ) -> Vec<u32> {
         let mut rows = Vec::new();
         for position in self.bigrams.candidates(&parts.columns) {
             let Some(row) = self.rows.get(position) else { break };
@@ -220,12 +228,12 @@ impl NameChunk {
 }
 
 /// Substrings that must all occur somewhere in a customer's names.
-struct NameParts<'a> {
+struct RequiredSubstrings<'a> {
     finders: Vec<Finder<'a>>,
     columns: Vec<usize>,
 }
 
-impl<'a> NameParts<'a> {
+impl<'a> RequiredSubstrings<'a> {
     fn new(texts: &[&'a str]) -> Self {
         let mut columns: Vec<usize> = texts.iter().flat_map(|text| bigram_columns(text)).collect();
         columns.sort_unstable();
@@ -236,19 +244,21 @@ impl<'a> NameParts<'a> {
 
 /// The name index. See the module documentation.
 #[derive(Default)]
-pub(crate) struct NameIndex(Vec<NameChunk>);
+pub(crate) struct NameIndex(Vec<NameIndexChunk>);
 
 impl NameIndex {
     pub(crate) fn add(&mut self, row: u32, details: &CustomerDetails) {
         if self.0.last().is_none_or(|chunk| chunk.text.len() >= CHUNK_BYTES) {
-            self.0.push(NameChunk::new());
+            self.0.push(NameIndexChunk::new());
         }
         let Some(chunk) = self.0.last_mut() else { return };
         chunk.starts.push(u32::try_from(chunk.text.len() - 1).unwrap_or(u32::MAX));
         chunk.rows.push(row);
         chunk.bounds = (chunk.bounds.0.min(row), chunk.bounds.1.max(row));
         let from = chunk.text.len() - 1;
-        chunk.listed_hashes.extend(listed_numbers(details).map(|number| (row, hash_number(number))));
+        chunk.listed_hashes.extend(
+            listed_id_and_phone_numbers(details).map(|number| (row, hash_id_or_phone_number(number))),
+        );
         for name in name_spellings(details) {
             if !name.is_empty() {
                 chunk.text.extend_from_slice(name.as_bytes());
@@ -257,9 +267,10 @@ impl NameIndex {
         }
         let names = std::str::from_utf8(&chunk.text[from..]).unwrap_or_default();
         chunk.bigrams.add_customer(chunk.rows.len() - 1, names);
-        chunk
-            .number_hashes
-            .push([DetailField::Identity, DetailField::Phone].map(|field| hash_number(details.get(field))));
+        chunk.number_hashes.push(
+            [DetailField::Identity, DetailField::Phone]
+                .map(|field| hash_id_or_phone_number(details.get(field))),
+        );
     }
 
     /// Merges an index built by another thread.
@@ -327,7 +338,7 @@ impl NameIndex {
     }
 
     fn find_substring_matches(&self, texts: &[&str], limit: usize) -> Vec<u32> {
-        let (parts, found) = (NameParts::new(texts), AtomicUsize::new(0));
+        let (parts, found) = (RequiredSubstrings::new(texts), AtomicUsize::new(0));
         self.scan_in_parallel(&|chunk| {
             if found.load(Ordering::Relaxed) < limit {
                 chunk.find_matching_rows(&parts, (&found, limit))
@@ -337,7 +348,7 @@ impl NameIndex {
         })
     }
 
-    fn scan_in_parallel(&self, rows: &(dyn Fn(&NameChunk) -> Vec<u32> + Sync)) -> Vec<u32> {
+    fn scan_in_parallel(&self, rows: &(dyn Fn(&NameIndexChunk) -> Vec<u32> + Sync)) -> Vec<u32> {
         let threads = thread::available_parallelism().map_or(1, usize::from).min(self.0.len()).max(1);
         let scan_share = |first: usize| -> Vec<u32> {
             self.0.iter().skip(first).step_by(threads).flat_map(rows).collect()

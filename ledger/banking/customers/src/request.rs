@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 
 /// The maximum number of customers in one request.
-const CUSTOMERS_MAX: usize = 1_000;
+const CUSTOMERS_PER_REQUEST_MAX: usize = 1_000;
 
 /// Returns the lower half of a payment's id, the key under which the customer file stores the payment's
 /// purpose.
-pub fn text_key(payment: u128) -> u64 {
+pub fn payment_purpose_key(payment: u128) -> u64 {
     u64::try_from(payment & u128::from(u64::MAX)).unwrap_or_default()
 }
 
@@ -55,7 +55,7 @@ pub enum CustomerRequest {
 
 /// A customer returned by a search.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
-pub struct FoundCustomer {
+pub struct CustomerSearchHit {
     /// The customer's number.
     pub customer: u64,
     /// All stored details of the customer.
@@ -69,7 +69,7 @@ pub enum CustomerReply {
     /// One text per requested number, in order, or `None` if there is no entry.
     Names(Vec<Option<String>>),
     /// The matching customers, with exact name matches first.
-    Found(Vec<FoundCustomer>),
+    Found(Vec<CustomerSearchHit>),
     /// The details, or `None` if the customer has no entry.
     Details(Option<CustomerDetails>),
     /// The update was applied.
@@ -85,7 +85,7 @@ pub enum CustomerReply {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 #[doc(hidden)]
-pub enum ClusterRequest {
+pub enum ClusterCustomerRequest {
     /// See [`CustomerFile::search`].
     Search {
         /// The search text, as entered by the user.
@@ -101,7 +101,7 @@ pub enum ClusterRequest {
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct CustomerMatches {
     /// The matching customers.
-    pub found: Vec<FoundCustomer>,
+    pub found: Vec<CustomerSearchHit>,
     /// The shards that did not respond. Their customers were not searched.
     pub missing_shards: Vec<u32>,
 }
@@ -117,7 +117,7 @@ pub struct EntryPage {
 
 /// The error for a request with too many customers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("{count} customers; at most {CUSTOMERS_MAX} are allowed in one request")]
+#[error("{count} customers; at most {CUSTOMERS_PER_REQUEST_MAX} are allowed in one request")]
 pub struct TooManyCustomersError {
     /// The number of customers in the request.
     pub count: usize,
@@ -131,7 +131,7 @@ impl CustomerRequest {
             Self::Change(changes) => changes.len(),
             Self::Find { .. } | Self::Read(_) | Self::Erase(_) | Self::Explain { .. } | Self::Copy(_) => 0,
         };
-        (count > CUSTOMERS_MAX).then_some(TooManyCustomersError { count })
+        (count > CUSTOMERS_PER_REQUEST_MAX).then_some(TooManyCustomersError { count })
     }
 }
 
@@ -217,7 +217,7 @@ impl dyn CustomerFile + '_ {
     /// See [`CustomerFile::execute`].
     pub fn lookup_names(&self, customers: &[u64]) -> Result<HashMap<u64, String>, ConnectionError> {
         let mut by_customer = HashMap::new();
-        for chunk in customers.chunks(CUSTOMERS_MAX) {
+        for chunk in customers.chunks(CUSTOMERS_PER_REQUEST_MAX) {
             let CustomerReply::Names(names) = self.execute(CustomerRequest::Names(chunk.to_vec()))? else {
                 return Err(response_mismatch());
             };
@@ -233,7 +233,7 @@ impl dyn CustomerFile + '_ {
     /// See `CustomerFile`.
     pub fn lookup_payment_purposes(&self, payments: &[u64]) -> Result<Vec<Option<String>>, ConnectionError> {
         let mut results = Vec::new();
-        for chunk in payments.chunks(CUSTOMERS_MAX) {
+        for chunk in payments.chunks(CUSTOMERS_PER_REQUEST_MAX) {
             let CustomerReply::Names(texts) = self.execute(CustomerRequest::Purposes(chunk.to_vec()))? else {
                 return Err(response_mismatch());
             };
@@ -246,7 +246,7 @@ impl dyn CustomerFile + '_ {
     ///
     /// # Errors
     /// See `CustomerFile`.
-    pub fn find_by_name(&self, text: &str, limit: usize) -> Result<Vec<FoundCustomer>, ConnectionError> {
+    pub fn find_by_name(&self, text: &str, limit: usize) -> Result<Vec<CustomerSearchHit>, ConnectionError> {
         let CustomerReply::Found(found) =
             self.execute(CustomerRequest::Find { text: text.to_owned(), limit })?
         else {

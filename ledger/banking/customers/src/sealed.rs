@@ -13,7 +13,7 @@ use ring::rand::{SecureRandom as _, SystemRandom};
 use std::io;
 
 /// An entry's encryption key.
-pub type EntryKey = [u8; 32];
+pub type EntryEncryptionKey = [u8; 32];
 
 /// The number of buckets into which entries are partitioned: the first half for customers, the second for
 /// payments. Nodes compare their data bucket by bucket.
@@ -47,7 +47,7 @@ pub struct SealedEntry {
     pub number: u64,
     /// The version, which increases with each update.
     pub version: u64,
-    pub(crate) key: EntryKey,
+    pub(crate) key: EntryEncryptionKey,
     pub(crate) content: Vec<u8>,
 }
 
@@ -69,7 +69,7 @@ fn associated_data(kind: EntryKind, number: u64) -> Aad<[u8; 9]> {
     Aad::from(bytes)
 }
 
-fn build_cipher(key: &EntryKey) -> io::Result<LessSafeKey> {
+fn build_cipher(key: &EntryEncryptionKey) -> io::Result<LessSafeKey> {
     let key = UnboundKey::new(&AES_256_GCM, key).map_err(|_| io::Error::other("invalid encryption key"))?;
     Ok(LessSafeKey::new(key))
 }
@@ -79,7 +79,7 @@ impl SealedEntry {
     pub fn seal(
         (kind, number): (EntryKind, u64),
         version: u64,
-        key: Option<EntryKey>,
+        key: Option<EntryEncryptionKey>,
         details: &CustomerDetails,
     ) -> io::Result<Self> {
         let random = SystemRandom::new();
@@ -104,14 +104,14 @@ impl SealedEntry {
     pub fn from_parts(
         (kind, number): (EntryKind, u64),
         version: u64,
-        key: EntryKey,
+        key: EntryEncryptionKey,
         content: Vec<u8>,
     ) -> Self {
         Self { kind, number, version, key, content }
     }
 
     /// Returns the key.
-    pub fn key(&self) -> EntryKey {
+    pub fn key(&self) -> EntryEncryptionKey {
         self.key
     }
 

@@ -2,7 +2,7 @@
 
 use crate::details::CustomerDetails;
 use crate::names::{NameIndex, NameQuery};
-use crate::request::FoundCustomer;
+use crate::request::CustomerSearchHit;
 use std::collections::HashMap;
 
 /// The maximum number of customers that a search returns.
@@ -43,7 +43,11 @@ impl SearchIndex {
     }
 
     /// Returns those of `candidates` that a search of a single customer file would return.
-    pub fn best_matches(mut candidates: Vec<FoundCustomer>, text: &str, limit: usize) -> Vec<FoundCustomer> {
+    pub fn best_matches(
+        mut candidates: Vec<CustomerSearchHit>,
+        text: &str,
+        limit: usize,
+    ) -> Vec<CustomerSearchHit> {
         let Some(query) = NameQuery::parse(text) else { return Vec::new() };
         candidates.retain(|found| query.matches(&found.details));
         candidates.sort_by_key(|found| found.customer);

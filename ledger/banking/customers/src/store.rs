@@ -5,9 +5,9 @@
 //! customer also erases their payment texts.
 
 use crate::details::{CustomerDetails, DetailField};
-use crate::entries::EntryStore;
+use crate::entries::EncryptedEntryStore;
 use crate::entry_table;
-use crate::request::{CustomerFile, CustomerReply, CustomerRequest, FoundCustomer};
+use crate::request::{CustomerFile, CustomerReply, CustomerRequest, CustomerSearchHit};
 use crate::sealed::{EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 use crate::search::RESULTS_MAX;
 use data_encoding::BASE64;
@@ -22,8 +22,8 @@ const _: () =
 
 /// The local storage of the customer file. See the module documentation.
 pub struct CustomerStore {
-    customers: EntryStore,
-    payments: EntryStore,
+    customers: EncryptedEntryStore,
+    payments: EncryptedEntryStore,
 }
 
 fn invalid_input(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
@@ -31,7 +31,7 @@ fn invalid_input(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> 
 }
 
 /// Builds the entry for a payment's purpose and payer.
-pub fn build_purpose_entry(payer: u64, text: &str) -> CustomerDetails {
+pub fn build_payment_purpose_entry(payer: u64, text: &str) -> CustomerDetails {
     CustomerDetails::default().with(DetailField::Name, &payer.to_string()).with(DetailField::OtherName, text)
 }
 
@@ -39,11 +39,11 @@ impl CustomerStore {
     /// Creates a store in a directory, which need not exist yet. `node` is 0 for a single-machine ledger.
     pub fn new(directory: impl Into<PathBuf>, node: u64) -> Self {
         let directory = directory.into();
-        let payments = EntryStore::new(EntryKind::Payment, directory.join("payments"), node);
-        Self { customers: EntryStore::new(EntryKind::Customer, directory, node), payments }
+        let payments = EncryptedEntryStore::new(EntryKind::Payment, directory.join("payments"), node);
+        Self { customers: EncryptedEntryStore::new(EntryKind::Customer, directory, node), payments }
     }
 
-    fn store_for(&self, kind: EntryKind) -> &EntryStore {
+    fn store_for_kind(&self, kind: EntryKind) -> &EncryptedEntryStore {
         match kind {
             EntryKind::Customer => &self.customers,
             EntryKind::Payment => &self.payments,
@@ -63,7 +63,7 @@ impl CustomerStore {
     /// # Errors
     /// Returns an error if the files cannot be read.
     pub fn query(&self, request: &CustomerRequest) -> io::Result<CustomerReply> {
-        let texts = |store: &EntryStore, field: DetailField, numbers: &[u64]| {
+        let texts = |store: &EncryptedEntryStore, field: DetailField, numbers: &[u64]| {
             let text = |number: &u64| Ok(store.read(*number)?.map(|details| details.get(field).to_owned()));
             numbers.iter().map(text).collect::<io::Result<_>>().map(CustomerReply::Names)
         };
@@ -72,7 +72,8 @@ impl CustomerStore {
             CustomerRequest::Purposes(payments) => texts(&self.payments, DetailField::OtherName, payments)?,
             CustomerRequest::Find { text, limit } => {
                 let found = self.customers.find_matching_entries(text, (*limit).min(RESULTS_MAX))?;
-                let found = found.into_iter().map(|(customer, details)| FoundCustomer { customer, details });
+                let found =
+                    found.into_iter().map(|(customer, details)| CustomerSearchHit { customer, details });
                 CustomerReply::Found(found.collect())
             }
             CustomerRequest::Read(customer) => CustomerReply::Details(self.customers.read(*customer)?),
@@ -103,7 +104,7 @@ impl CustomerStore {
                 self.customers.prepare_updates(by_customer, now)
             }
             CustomerRequest::Explain { payment, payer, text } => {
-                let purpose = build_purpose_entry(*payer, text);
+                let purpose = build_payment_purpose_entry(*payer, text);
                 purpose.validation_error().map_or(Ok(()), |error| Err(invalid_input(error)))?;
                 self.payments.prepare_updates([(*payment, purpose)].into(), now)
             }
@@ -146,7 +147,7 @@ impl CustomerStore {
     }
 
     /// Returns the kind of the entries in a bucket.
-    pub fn bucket_kind(bucket: usize) -> EntryKind {
+    pub fn entry_kind_of_bucket(bucket: usize) -> EntryKind {
         if bucket < entry_table::BUCKET_COUNT { EntryKind::Customer } else { EntryKind::Payment }
     }
 
@@ -155,7 +156,8 @@ impl CustomerStore {
     /// # Errors
     /// Returns an error if the files cannot be read.
     pub fn bucket_versions(&self, bucket: usize) -> io::Result<Vec<(u64, u64)>> {
-        self.store_for(Self::bucket_kind(bucket)).bucket_versions(bucket % entry_table::BUCKET_COUNT)
+        self.store_for_kind(Self::entry_kind_of_bucket(bucket))
+            .bucket_versions(bucket % entry_table::BUCKET_COUNT)
     }
 
     /// Returns entries in their stored, encrypted form, for replication or backup.
@@ -163,7 +165,7 @@ impl CustomerStore {
     /// # Errors
     /// Returns an error if the files cannot be read.
     pub fn sealed_entries(&self, kind: EntryKind, numbers: &[u64]) -> io::Result<Vec<SealedEntry>> {
-        self.store_for(kind).encrypted_entries(numbers)
+        self.store_for_kind(kind).encrypted_entries(numbers)
     }
 
     /// Returns the entries of a bucket, including tombstones.
@@ -172,7 +174,7 @@ impl CustomerStore {
     /// Returns an error if the files cannot be read.
     pub fn bucket_entries(&self, bucket: usize) -> io::Result<Vec<SealedEntry>> {
         let numbers: Vec<u64> = self.bucket_versions(bucket)?.into_iter().map(|(number, _)| number).collect();
-        self.sealed_entries(Self::bucket_kind(bucket), &numbers)
+        self.sealed_entries(Self::entry_kind_of_bucket(bucket), &numbers)
     }
 }
 

@@ -54,7 +54,7 @@ fn write_line(out: &mut String, cells: &[&str]) {
             out.push(',');
         }
         // Escape text that starts like a formula, since it may come from an untrusted source.
-        let cell = fen_tabular::as_text_cell(cell);
+        let cell = fen_tabular::escape_formula_cell(cell);
         // Spreadsheets in many locales split cells at semicolons or tabs.
         if cell.contains([',', ';', '\t', '"', '\n', '\r']) {
             out.push('"');

@@ -153,11 +153,11 @@ impl Fonts {
     }
 
     /// Returns a font's file. A fallback font may be unreadable.
-    pub(crate) fn file(&self, face: FaceKind) -> Option<&FontFile> {
+    pub(crate) fn file(&self, face: FontFaceId) -> Option<&FontFile> {
         match face {
-            FaceKind::Regular => Some(&self.bundled[0]),
-            FaceKind::Bold => Some(&self.bundled[1]),
-            FaceKind::Fallback(index) => self.fallbacks().get(index)?.file(),
+            FontFaceId::Regular => Some(&self.bundled[0]),
+            FontFaceId::Bold => Some(&self.bundled[1]),
+            FontFaceId::Fallback(index) => self.fallbacks().get(index)?.file(),
         }
     }
 }
@@ -202,12 +202,12 @@ pub(crate) struct Glyph {
     pub(crate) id: u16,
     /// The advance width, as a fraction of the font size.
     pub(crate) advance: f32,
-    pub(crate) face: FaceKind,
+    pub(crate) face: FontFaceId,
 }
 
 /// Identifies one of the fonts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum FaceKind {
+pub(crate) enum FontFaceId {
     Regular,
     Bold,
     /// The configured or installed font at this position.
@@ -223,7 +223,7 @@ pub(crate) struct GlyphCache<'f> {
     missing: Option<char>,
 }
 
-fn glyph_in_face(face: &Face<'_>, kind: FaceKind, character: char) -> Option<Glyph> {
+fn glyph_in_face(face: &Face<'_>, kind: FontFaceId, character: char) -> Option<Glyph> {
     let glyph = face.glyph_index(character)?;
     let advance = f32::from(face.glyph_hor_advance(glyph).unwrap_or_default());
     Some(Glyph { id: glyph.0, advance: advance / f32::from(face.units_per_em()), face: kind })
@@ -244,7 +244,7 @@ impl<'f> GlyphCache<'f> {
             if character.is_alphabetic() {
                 self.missing.get_or_insert(character);
             }
-            let fallback = Glyph { id: 0, advance: 0.5, face: FaceKind::Regular };
+            let fallback = Glyph { id: 0, advance: 0.5, face: FontFaceId::Regular };
             self.find_glyph_uncached('?', is_bold).unwrap_or(fallback)
         });
         self.cache.insert((character, is_bold), glyph);
@@ -252,14 +252,14 @@ impl<'f> GlyphCache<'f> {
     }
 
     fn find_glyph_uncached(&self, character: char, is_bold: bool) -> Option<Glyph> {
-        let (index, kind) = if is_bold { (1, FaceKind::Bold) } else { (0, FaceKind::Regular) };
+        let (index, kind) = if is_bold { (1, FontFaceId::Bold) } else { (0, FontFaceId::Regular) };
         let bundled = self.bundled[index].as_ref().and_then(|face| glyph_in_face(face, kind, character));
         bundled.or_else(|| {
             if needs_shaping(character) {
                 return None;
             }
             self.fonts.fallbacks().iter().enumerate().find_map(|(index, font)| {
-                glyph_in_face(&font.file()?.parse_face()?, FaceKind::Fallback(index), character)
+                glyph_in_face(&font.file()?.parse_face()?, FontFaceId::Fallback(index), character)
             })
         })
     }

@@ -40,7 +40,10 @@ impl LoanWithAccount {
 impl DocumentSource<'_> {
     /// Looks up a loan for a letter about its instalments. Returns an error if the loan is written off, because a
     /// write-off closes the instalments.
-    pub(crate) fn loan_not_written_off(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
+    pub(crate) fn fetch_loan_unless_written_off(
+        &self,
+        number: u128,
+    ) -> Result<LoanWithAccount, DocumentError> {
         let entry = self.fetch_loan_with_account(number)?;
         if entry.loan.state == "written_off" {
             return Err(entry.written_off_error());
@@ -91,9 +94,9 @@ impl DocumentSource<'_> {
         let loan = &entry.loan;
         let mut document = self.new_addressed_document(entry.account, texts.schedule);
         document.file_name = format!("schedule-{}", entry.name);
-        document.add_fact(texts.loan, entry.name.clone());
-        document.add_fact(texts.account, format_account_number(entry.account));
-        document.add_fact(texts.drawn, entry.format_with_currency(loan.drawn));
+        document.add_summary_field(texts.loan, entry.name.clone());
+        document.add_summary_field(texts.account, format_account_number(entry.account));
+        document.add_summary_field(texts.drawn, entry.format_with_currency(loan.drawn));
         let today =
             Day::parse(&loan.as_of).map_or_else(|| loan.as_of.clone(), |day| format_day(self.language, day));
         let settles_today = fill!(texts.settles_today, date = today);
@@ -101,15 +104,15 @@ impl DocumentSource<'_> {
             // A node of release 0.3.0 does not report the amount.
             let amount =
                 entry.format_with_currency(loan.recoverable.ok_or_else(|| entry.written_off_error())?);
-            document.add_fact(&settles_today, amount.clone());
+            document.add_summary_field(&settles_today, amount.clone());
             document.text.push(fill!(texts.written_off_text, loan = entry.name, amount));
             return Ok(document);
         }
         document.facts.extend(self.format_rate(loan).map(|rate| (texts.rate.to_owned(), rate)));
         if let Some(cost) = &loan.annual_cost {
-            document.add_fact(texts.yearly_cost, format!("{cost} %"));
+            document.add_summary_field(texts.yearly_cost, format!("{cost} %"));
         }
-        document.add_fact(&settles_today, entry.format_with_currency(loan.payoff));
+        document.add_summary_field(&settles_today, entry.format_with_currency(loan.payoff));
         document.text.extend(self.settings.custom_text("schedule", self.language, &[]));
         document.table = Some(build_instalment_table(texts, &entry, loan.instalments.iter()));
         Ok(document)

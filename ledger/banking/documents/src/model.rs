@@ -64,7 +64,7 @@ pub struct CustomerDocument {
 }
 
 impl CustomerDocument {
-    pub(crate) fn add_fact(&mut self, name: &str, value: impl Into<String>) {
+    pub(crate) fn add_summary_field(&mut self, name: &str, value: impl Into<String>) {
         self.facts.push((name.to_owned(), value.into()));
     }
 }

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 const CUSTOMER_INDEX_FILE: &str = ".customers";
 
 /// The list of directories, one on each line.
-const DIRECTORIES_FILE: &str = "outboxes";
+const OUTBOX_LIST_FILE: &str = "outboxes";
 
 /// A directory of sent statements.
 #[derive(Clone, Debug)]
@@ -38,7 +38,7 @@ impl SentStatementDirectory {
     /// # Errors
     /// Returns an error if the list cannot be read.
     pub fn registered_directories(files: &Path) -> io::Result<Vec<Self>> {
-        let list = read_if_present(&files.join(DIRECTORIES_FILE))?;
+        let list = read_if_present(&files.join(OUTBOX_LIST_FILE))?;
         Ok(list.lines().filter(|line| !line.is_empty()).map(|line| Self(line.into())).collect())
     }
 
@@ -52,14 +52,14 @@ impl SentStatementDirectory {
             return Ok(());
         }
         fs::create_dir_all(files)?;
-        append_line(&files.join(DIRECTORIES_FILE), &path.to_string_lossy())
+        append_line(&files.join(OUTBOX_LIST_FILE), &path.to_string_lossy())
     }
 
     /// Records the customers that a file names. Call this before moving the file into the directory.
     ///
     /// # Errors
     /// Returns an error if the index cannot be written.
-    pub fn record_named_customers(&self, file_name: &str, customers: &BTreeSet<u64>) -> io::Result<()> {
+    pub fn record_customers_in_file(&self, file_name: &str, customers: &BTreeSet<u64>) -> io::Result<()> {
         let numbers: Vec<String> = customers.iter().map(u64::to_string).collect();
         append_line(&self.0.join(CUSTOMER_INDEX_FILE), &format!("{file_name} {} ", numbers.join(" ")))
     }
@@ -68,7 +68,7 @@ impl SentStatementDirectory {
     ///
     /// # Errors
     /// Returns an error if the customer file is unreachable or a file cannot be written.
-    pub fn empty_erased_customer_files(&self, customers: &dyn CustomerFile) -> io::Result<()> {
+    pub fn truncate_erased_customer_files(&self, customers: &dyn CustomerFile) -> io::Result<()> {
         let index = read_if_present(&self.0.join(CUSTOMER_INDEX_FILE))?;
         let complete_lines = index.lines().filter(|line| line.ends_with(' '));
         let files: Vec<(&str, Vec<u64>)> = complete_lines

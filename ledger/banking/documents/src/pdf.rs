@@ -2,7 +2,7 @@
 //! on each page.
 
 use crate::error::DocumentError;
-use crate::fonts::{FaceKind, Fonts, Glyph, GlyphCache};
+use crate::fonts::{FontFaceId, Fonts, Glyph, GlyphCache};
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::pdf_writer::{DocumentInfo, PAGE_SIZE_POINTS, PdfDocument};
 use crate::script::is_ideographic;
@@ -20,7 +20,7 @@ const COLUMN_GAP: f32 = 10.0;
 /// The line height, as a multiple of the font size.
 const LINE_HEIGHT_FACTOR: f32 = 1.4;
 /// The width of the label column for facts.
-const FACT_LABEL_WIDTH: f32 = 165.0;
+const SUMMARY_LABEL_WIDTH: f32 = 165.0;
 /// A grey dark enough to be legible from any printer.
 const MUTED_GREY: u8 = 90;
 
@@ -168,14 +168,14 @@ impl PageLayout<'_> {
         self.y += 8.0;
     }
 
-    fn add_facts(&mut self, facts: &[(String, String)]) {
+    fn add_summary_fields(&mut self, facts: &[(String, String)]) {
         let (name_style, style) = (TextStyle::muted(9.5), TextStyle::plain(9.5));
         for (name, value) in facts {
-            let lines = self.wrap_text(value, style, CONTENT_WIDTH - FACT_LABEL_WIDTH);
+            let lines = self.wrap_text(value, style, CONTENT_WIDTH - SUMMARY_LABEL_WIDTH);
             self.begin_page_if_needed(style.line_height() * count_as_f32(lines.len()));
             self.add_text(PAGE_MARGIN, self.y, name_style, name.clone());
             for line in lines {
-                self.add_text(PAGE_MARGIN + FACT_LABEL_WIDTH, self.y, style, line);
+                self.add_text(PAGE_MARGIN + SUMMARY_LABEL_WIDTH, self.y, style, line);
                 self.y += style.line_height();
             }
         }
@@ -324,7 +324,7 @@ fn add_pages(
         layout.text_width(text, TextStyle::plain(10.0));
     }
     layout.glyphs.check_no_missing_glyphs()?;
-    layout.add_facts(&content.facts);
+    layout.add_summary_fields(&content.facts);
     for text in &content.text {
         layout.add_paragraph(text, TextStyle::plain(10.0));
         layout.y += 8.0;
@@ -387,7 +387,7 @@ fn draw_text_runs(
         text.chars().map(|character| (character, glyphs.find_glyph(character, style.is_bold))).collect();
     for run in shaped.chunk_by(|one, other| one.1.face == other.1.face) {
         // A fallback font has only one weight, so simulate bold by stroking the glyph outlines.
-        let is_synthetic_bold = style.is_bold && matches!(run[0].1.face, FaceKind::Fallback(_));
+        let is_synthetic_bold = style.is_bold && matches!(run[0].1.face, FontFaceId::Fallback(_));
         document.draw_text((x, y), (style.size, style.grey), is_synthetic_bold, run);
         x += run.iter().map(|(_, shaped)| shaped.advance * style.size).sum::<f32>();
     }
@@ -449,7 +449,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_recipient_must_be_printable() {
+    fn missing_glyphs_are_an_error_only_in_the_recipient() {
         let settings = DocumentSettings::default();
         let mut table = DocumentTable::with_headers(&["Details"]);
         table.rows.push(vec!["سارة حداد".to_owned()]);

@@ -4,7 +4,7 @@
 //! to characters, so that PDF viewers can search and copy text.
 
 use crate::error::DocumentError;
-use crate::fonts::{FaceKind, Fonts, Glyph, font_names};
+use crate::fonts::{FontFaceId, Fonts, Glyph, font_names};
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
 use pdf_writer::types::{CidFontType, FontFlags, SystemInfo, TextRenderingMode, UnicodeCmap};
@@ -18,7 +18,7 @@ use ttf_parser::{Face, Tag, name_id};
 pub(crate) const PAGE_SIZE_POINTS: (f32, f32) = (595.0, 842.0);
 
 /// The identity character collection: characters are identified by glyph index.
-const IDENTITY_SYSTEM_INFO: SystemInfo<'static> =
+const IDENTITY_CID_SYSTEM_INFO: SystemInfo<'static> =
     SystemInfo { registry: Str(b"Adobe"), ordering: Str(b"Identity"), supplement: 0 };
 
 /// The metadata that PDF viewers display.
@@ -51,13 +51,13 @@ impl UsedGlyphs {
 pub(crate) struct PdfDocument {
     pages: Vec<Vec<u8>>,
     page: Option<Content>,
-    fonts: BTreeMap<FaceKind, UsedGlyphs>,
+    fonts: BTreeMap<FontFaceId, UsedGlyphs>,
 }
 
 /// An allocator of PDF object numbers.
-struct RefAllocator(i32);
+struct PdfObjectIdAllocator(i32);
 
-impl RefAllocator {
+impl PdfObjectIdAllocator {
     fn next(&mut self) -> Ref {
         self.0 += 1;
         Ref::new(self.0)
@@ -74,11 +74,11 @@ fn compress(data: &[u8]) -> Result<Vec<u8>, DocumentError> {
 }
 
 /// Returns the resource name by which pages refer to a font.
-fn font_resource_name(face: FaceKind) -> String {
+fn font_resource_name(face: FontFaceId) -> String {
     match face {
-        FaceKind::Regular => "Regular".to_owned(),
-        FaceKind::Bold => "Bold".to_owned(),
-        FaceKind::Fallback(index) => format!("Fallback{index}"),
+        FontFaceId::Regular => "Regular".to_owned(),
+        FontFaceId::Bold => "Bold".to_owned(),
+        FontFaceId::Fallback(index) => format!("Fallback{index}"),
     }
 }
 
@@ -138,7 +138,7 @@ impl PdfDocument {
     /// # Errors
     /// Returns an error if a font is corrupt.
     pub(crate) fn write(&self, info: &DocumentInfo<'_>, fonts: &Fonts) -> Result<Vec<u8>, DocumentError> {
-        let (mut pdf, mut refs) = (Pdf::new(), RefAllocator(0));
+        let (mut pdf, mut refs) = (Pdf::new(), PdfObjectIdAllocator(0));
         let (catalog, tree, info_ref) = (refs.next(), refs.next(), refs.next());
         let mut embedded = Vec::new();
         for (face, used) in &self.fonts {
@@ -173,7 +173,7 @@ impl PdfDocument {
 /// Embeds the used subset of a font.
 fn embed_font_subset(
     pdf: &mut Pdf,
-    refs: &mut RefAllocator,
+    refs: &mut PdfObjectIdAllocator,
     font: Ref,
     used: &UsedGlyphs,
     (data, index): (&[u8], u32),
@@ -194,7 +194,11 @@ fn embed_font_subset(
         .to_unicode(unicode);
     let mut cid_font = pdf.cid_font(cff_or_cid_font);
     cid_font.subtype(if is_cff { CidFontType::Type0 } else { CidFontType::Type2 });
-    cid_font.base_font(name).system_info(IDENTITY_SYSTEM_INFO).font_descriptor(descriptor).default_width(0.0);
+    cid_font
+        .base_font(name)
+        .system_info(IDENTITY_CID_SYSTEM_INFO)
+        .font_descriptor(descriptor)
+        .default_width(0.0);
     if !is_cff {
         cid_font.cid_to_gid_map_predefined(Name(b"Identity"));
     }
@@ -207,7 +211,7 @@ fn embed_font_subset(
         file.pair(Name(b"Subtype"), Name(b"CIDFontType0C"));
     }
     file.finish();
-    let mut map = UnicodeCmap::new(Name(b"Letters"), IDENTITY_SYSTEM_INFO);
+    let mut map = UnicodeCmap::new(Name(b"Letters"), IDENTITY_CID_SYSTEM_INFO);
     for (subset_id, (character, _)) in (1_u16..).zip(&used.characters) {
         map.pair(subset_id, *character);
     }

@@ -6,7 +6,7 @@ use fen_ledger::{StatementLine, loan_posting};
 
 /// Returns whether `next` continues the loan event of `previous` on the same side of an account. An event's
 /// postings are one linked chain, in which those of the customer's account are consecutive.
-fn continues_loan_event(account: AccountId, previous: &Transfer, next: &Transfer) -> bool {
+fn is_same_loan_event(account: AccountId, previous: &Transfer, next: &Transfer) -> bool {
     loan_posting(previous).is_some()
         && previous.flags.contains(TransferFlags::LINKED)
         && previous.timestamp.get().checked_add(1) == Some(next.timestamp.get())
@@ -18,7 +18,7 @@ fn continues_loan_event(account: AccountId, previous: &Transfer, next: &Transfer
 /// the total amount and the balances after the last one.
 pub(crate) fn merge_loan_event_lines(account: AccountId, lines: &[StatementLine]) -> Vec<StatementLine> {
     let events =
-        lines.chunk_by(|previous, next| continues_loan_event(account, &previous.transfer, &next.transfer));
+        lines.chunk_by(|previous, next| is_same_loan_event(account, &previous.transfer, &next.transfer));
     let join = |postings: &[StatementLine]| {
         let (first, last) = (postings.first()?, postings.last()?);
         let total = postings.iter().fold(0_u128, |sum, line| sum.saturating_add(line.transfer.amount.get()));

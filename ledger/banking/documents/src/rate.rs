@@ -29,7 +29,7 @@ impl DocumentSource<'_> {
         from: Option<Day>,
     ) -> Result<CustomerDocument, DocumentError> {
         let texts = DocumentLabels::of(self.language);
-        let entry = self.loan_not_written_off(number)?;
+        let entry = self.fetch_loan_unless_written_off(number)?;
         let rate = self.format_rate(&entry.loan);
         let rate = rate.ok_or_else(|| {
             DocumentError::NothingToReport(message!("error-loan-has-no-stated-rate", loan = entry.name))
@@ -49,8 +49,8 @@ impl DocumentSource<'_> {
         document.file_name = format!("rate-{}-{from}", entry.name);
         let (day, name) =
             (format_day(self.language, from), document.holder.first().cloned().unwrap_or_default());
-        document.add_fact(texts.loan, entry.name.clone());
-        document.add_fact(texts.rate, rate.clone());
+        document.add_summary_field(texts.loan, entry.name.clone());
+        document.add_summary_field(texts.rate, rate.clone());
         let placeholders = [("name", name.as_str()), ("day", &day), ("loan", &entry.name), ("rate", &rate)];
         if let Some(custom) = self.settings.custom_text("rate", self.language, &placeholders) {
             document.text.push(custom);
@@ -123,10 +123,10 @@ impl DocumentSource<'_> {
         document.file_name = format!("rate-{}-{from}", name.replace('/', "-"));
         let (day, holder) =
             (format_day(self.language, from), document.holder.first().cloned().unwrap_or_default());
-        document.add_fact(texts.account, name.clone());
-        document.add_fact(texts.rate, rate.clone());
+        document.add_summary_field(texts.account, name.clone());
+        document.add_summary_field(texts.rate, rate.clone());
         if let Some(minimum) = terms.minimum {
-            document.add_fact(texts.minimum_balance, format_money(ledger, minimum.amount.get()));
+            document.add_summary_field(texts.minimum_balance, format_money(ledger, minimum.amount.get()));
         }
         for period in later {
             let date = format_day(self.language, period.on);

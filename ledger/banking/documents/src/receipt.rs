@@ -8,7 +8,7 @@ use crate::statement::is_customer_account;
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id, reversed_payment_id};
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_connection::ConnectionError;
-use fen_customers::text_key;
+use fen_customers::payment_purpose_key;
 use fen_ledger::search::Bounds;
 use fen_ledger::{Direction, Period, StatementQuery, Timestamp, TransferSearch, loan_posting};
 use fen_messages::labels::DocumentLabels;
@@ -22,7 +22,7 @@ use fen_workflows::language::spell_amount;
 const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 /// Returns the period from a transfer's timestamp onwards.
-fn period_since(transfer: &Transfer) -> Period {
+fn period_since_transfer(transfer: &Transfer) -> Period {
     Period::Stamps { min: transfer.timestamp, max: Timestamp::new(u64::MAX - 1) }
 }
 
@@ -63,22 +63,24 @@ impl DocumentSource<'_> {
             document.text.push(texts.reversed.to_owned());
         }
         let (ledger, minor) = (transfer.ledger.get(), self.amount_paid(&transfer)?);
-        document.add_fact(texts.made_on, self.format_booking_date(&transfer)?);
-        document.add_fact(texts.amount, format_money(ledger, minor));
-        document.add_fact(texts.in_words, spell_amount(self.language, ledger, minor));
-        document.add_fact(texts.from, self.format_party(from));
-        document.add_fact(texts.to, self.format_party(to));
-        let purpose =
-            self.customers.and_then(|file| file.lookup_payment_purposes(&[text_key(payment.get())]).ok());
+        document.add_summary_field(texts.made_on, self.format_booking_date(&transfer)?);
+        document.add_summary_field(texts.amount, format_money(ledger, minor));
+        document.add_summary_field(texts.in_words, spell_amount(self.language, ledger, minor));
+        document.add_summary_field(texts.from, self.format_party(from));
+        document.add_summary_field(texts.to, self.format_party(to));
+        let purpose = self
+            .customers
+            .and_then(|file| file.lookup_payment_purposes(&[payment_purpose_key(payment.get())]).ok());
         let purpose = purpose.and_then(|mut purposes| purposes.pop().flatten());
         if let Some(purpose) = purpose {
-            document.add_fact(texts.purpose, purpose);
+            document.add_summary_field(texts.purpose, purpose);
         } else if let Some(original) = reversed_payment_id(&transfer) {
-            document.add_fact(texts.what, fill!(texts.reversal_of, payment = format_id(original.get())));
+            document
+                .add_summary_field(texts.what, fill!(texts.reversal_of, payment = format_id(original.get())));
         } else {
-            document.add_fact(texts.what, self.describe_transfer_kind(&transfer));
+            document.add_summary_field(texts.what, self.describe_transfer_kind(&transfer));
         }
-        document.add_fact(texts.number, format_id(transfer.id.get()));
+        document.add_summary_field(texts.number, format_id(transfer.id.get()));
         document.closing.extend(self.settings.custom_text("receipt", self.language, &[]));
         Ok(document)
     }
@@ -93,7 +95,7 @@ impl DocumentSource<'_> {
                 limit: 1,
                 ..TransferSearch::default()
             };
-            self.connection.find_transfers(search, period_since(&transfer), None)?.0.transfers.pop()
+            self.connection.find_transfers(search, period_since_transfer(&transfer), None)?.0.transfers.pop()
         } else {
             Some(transfer).filter(|transfer| !transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
         };
@@ -106,14 +108,15 @@ impl DocumentSource<'_> {
     /// Returns the amount paid. A loan event has one posting for each component, and its first posting has the event's
     /// id.
     fn amount_paid(&self, transfer: &Transfer) -> Result<u128, DocumentError> {
-        const POSTINGS_MAX: u32 = 64;
+        const LOAN_EVENT_POSTINGS_MAX: u32 = 64;
         if !is_first_posting_of_loan_event(transfer) || !transfer.flags.contains(TransferFlags::LINKED) {
             return Ok(transfer.amount.get());
         }
         let (from, to) = (transfer.debit_account_id, transfer.credit_account_id);
         let account_id = if is_customer_account(from) { from } else { to };
-        let (period, direction) = (period_since(transfer), Direction::OldestFirst);
-        let query = StatementQuery { account_id, period, direction, after: None, limit: POSTINGS_MAX };
+        let (period, direction) = (period_since_transfer(transfer), Direction::OldestFirst);
+        let query =
+            StatementQuery { account_id, period, direction, after: None, limit: LOAN_EVENT_POSTINGS_MAX };
         let lines = self.connection.statement(query, None)?.map(|(page, _)| page.lines).unwrap_or_default();
         let payment = merge_loan_event_lines(account_id, &lines)
             .into_iter()
@@ -128,7 +131,7 @@ impl DocumentSource<'_> {
 
     /// Returns whether a posting belongs to a loan event that was reversed. A reversal removes the event from its loan.
     fn is_reversed_loan_event(&self, transfer: &Transfer) -> Result<bool, DocumentError> {
-        const POSTINGS_MAX: u32 = 8_000;
+        const LOAN_EVENT_POSTINGS_MAX: u32 = 8_000;
         let is_reversible = !matches!(loan_posting(transfer), Some("reversed" | "day-end"));
         if !is_first_posting_of_loan_event(transfer) || !is_reversible {
             return Ok(false);
@@ -142,8 +145,11 @@ impl DocumentSource<'_> {
             return Ok(false);
         }
         // A posting's id need not be that of an event, so also require that the loan has a reversal.
-        let postings =
-            self.connection.loan_postings(transfer.user_data_128, Direction::NewestFirst, POSTINGS_MAX)?;
+        let postings = self.connection.loan_postings(
+            transfer.user_data_128,
+            Direction::NewestFirst,
+            LOAN_EVENT_POSTINGS_MAX,
+        )?;
         Ok(postings.iter().any(|posting| loan_posting(posting) == Some("reversed")))
     }
 
@@ -162,7 +168,7 @@ impl DocumentSource<'_> {
         let mut day = i32::try_from(transfer.timestamp.get() / NANOSECONDS_PER_DAY).ok();
         if self.connection.day_end_status()?.business_date.is_some() {
             let booked_on = |account_id| -> Result<Option<i32>, ConnectionError> {
-                let (period, direction) = (period_since(transfer), Direction::OldestFirst);
+                let (period, direction) = (period_since_transfer(transfer), Direction::OldestFirst);
                 let query = StatementQuery { account_id, period, direction, after: None, limit: 1 };
                 let page = self.connection.statement(query, None)?;
                 Ok(page.and_then(|(page, _)| page.lines.first().map(|line| line.booked_on.get())))
@@ -185,7 +191,7 @@ impl DocumentSource<'_> {
         let name = self.customers.and_then(|file| file.lookup_names(&[holder]).ok()?.remove(&holder));
         match name {
             Some(name) => format!("{name}, {}", format_account_number(account)),
-            None => self.unnamed_holder_label(account, &self.find_internal_account_numbers(&[holder])),
+            None => self.unnamed_counterparty_label(account, &self.find_internal_account_numbers(&[holder])),
         }
     }
 }

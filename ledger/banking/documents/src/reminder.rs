@@ -33,8 +33,8 @@ impl DocumentSource<'_> {
     /// # Errors
     /// Returns an error if the loan does not exist or is written off, nothing is past due, or a ledger query fails.
     pub fn build_reminder(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
-        match self.loan_not_written_off(number) {
-            Err(missing @ DocumentError::NotFound(_)) => self.build_takings_reminder(
+        match self.fetch_loan_unless_written_off(number) {
+            Err(missing @ DocumentError::NotFound(_)) => self.build_takings_loan_reminder(
                 &takings::find_takings_loan(self.connection, number)?.ok_or(missing)?,
             ),
             entry => self.build_instalment_reminder(&entry?),
@@ -59,7 +59,10 @@ impl DocumentSource<'_> {
         Ok(document)
     }
 
-    fn build_takings_reminder(&self, loan: &TakingsLoanResponse) -> Result<CustomerDocument, DocumentError> {
+    fn build_takings_loan_reminder(
+        &self,
+        loan: &TakingsLoanResponse,
+    ) -> Result<CustomerDocument, DocumentError> {
         let name = format_id(loan.id.0);
         if loan.state == "written_off" {
             return Err(DocumentError::NothingToReport(message!("error-loan-is-written-off", loan = name)));
@@ -73,9 +76,9 @@ impl DocumentSource<'_> {
             overdue: loan.overdue.0,
             days_past_due: loan.days_past_due,
             as_of: today.and_then(|date| Day::from_number(date.get())),
-            is_collected: self.collects_takings_arrears(account)?,
+            is_collected: self.will_auto_debit_takings_arrears(account)?,
         })?;
-        document.add_fact(
+        document.add_summary_field(
             DocumentLabels::of(self.language).open,
             format_money(loan.ledger, loan.owed.0.unsigned_abs()),
         );
@@ -84,7 +87,7 @@ impl DocumentSource<'_> {
 
     /// Returns whether day-end is known to collect all arrears of a takings loan once they are paid in. Day-end uses no
     /// overdraft and no reserved or held funds, so the balance must already cover all reservations and holds.
-    fn collects_takings_arrears(&self, id: AccountId) -> Result<bool, DocumentError> {
+    fn will_auto_debit_takings_arrears(&self, id: AccountId) -> Result<bool, DocumentError> {
         let Some(account) = self.find_account_if_open(id)? else { return Ok(false) };
         let agreements = match self.connection.run_report(report_query::Rules(vec![id])) {
             Err(ConnectionError::Rejected(_)) => return Ok(false),
@@ -118,8 +121,8 @@ impl DocumentSource<'_> {
         let (account, name) =
             (format_account_number(loan.account), document.holder.first().cloned().unwrap_or_default());
         let day = loan.as_of.map_or_else(String::new, |day| format_day(self.language, day));
-        document.add_fact(texts.made_on, day.clone());
-        document.add_fact(texts.loan, loan.name.clone());
+        document.add_summary_field(texts.made_on, day.clone());
+        document.add_summary_field(texts.loan, loan.name.clone());
         let placeholders = [
             ("name", name.as_str()),
             ("amount", &amount),

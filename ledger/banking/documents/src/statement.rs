@@ -5,7 +5,7 @@ use crate::model::{CustomerDocument, DocumentTable};
 use crate::postings::merge_loan_event_lines;
 use crate::source::{DocumentSource, format_account_number};
 use fen_book::{Account, AccountFlags, AccountId, Balances, Transfer, TransferFlags};
-use fen_customers::text_key;
+use fen_customers::payment_purpose_key;
 use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementLine, StatementQuery, Timestamp};
 use fen_messages::fill;
 use fen_messages::labels::DocumentLabels;
@@ -43,26 +43,27 @@ impl DocumentSource<'_> {
         let ledger = statement.account.ledger.get();
         let mut document = self.new_addressed_document(account, labels.statement);
         document.file_name = statement_file_name(account, days);
-        document.add_fact(labels.account, format_account_number(account));
-        document.add_fact(labels.customer_number, customer::customer_number(account.get()).to_string());
-        document.add_fact(labels.currency, currency(ledger));
-        document.add_fact(labels.period, self.format_period(days));
+        document.add_summary_field(labels.account, format_account_number(account));
+        document
+            .add_summary_field(labels.customer_number, customer::customer_number(account.get()).to_string());
+        document.add_summary_field(labels.currency, currency(ledger));
+        document.add_summary_field(labels.period, self.format_period(days));
         let net = |balances: Option<Balances>| {
             balances.map_or_else(String::new, |balances| format_net_balance(ledger, &balances))
         };
         let lines = merge_loan_event_lines(account, &statement.lines);
         let posted_lines: Vec<&StatementLine> =
-            lines.iter().filter(|line| moves_money(&line.transfer)).collect();
+            lines.iter().filter(|line| changes_posted_balance(&line.transfer)).collect();
         let sum = |is_credit: bool| {
             let side_lines =
                 posted_lines.iter().filter(|line| (line.transfer.credit_account_id == account) == is_credit);
             let sum = side_lines.fold(0_u128, |sum, line| sum.saturating_add(line.transfer.amount.get()));
             unsigned_money(ledger, sum)
         };
-        document.add_fact(labels.opening, net(statement.opening));
-        document.add_fact(labels.paid_in, sum(true));
-        document.add_fact(labels.paid_out, sum(false));
-        document.add_fact(labels.closing, net(statement.closing));
+        document.add_summary_field(labels.opening, net(statement.opening));
+        document.add_summary_field(labels.paid_in, sum(true));
+        document.add_summary_field(labels.paid_out, sum(false));
+        document.add_summary_field(labels.closing, net(statement.closing));
         document.text.extend(self.settings.custom_text("statement", self.language, &[]));
         document.text.extend(statement.faults.iter().map(|error| fill!(labels.damaged, error)));
         if posted_lines.is_empty() {
@@ -81,7 +82,8 @@ impl DocumentSource<'_> {
             vec![String::new(), name.to_owned(), String::new(), String::new(), balance]
         };
         table.push_bold_row(row(labels.opening, net(statement.opening)));
-        let descriptions = self.describe_lines(account, &posted_lines, &mut document.named_customers);
+        let descriptions =
+            self.describe_statement_lines(account, &posted_lines, &mut document.named_customers);
         table.rows.extend(
             posted_lines
                 .iter()
@@ -155,7 +157,7 @@ impl DocumentSource<'_> {
 
     /// Returns the description of each line: its type, counterparty and purpose. Adds the counterparties whose
     /// names it uses to `named`.
-    fn describe_lines(
+    fn describe_statement_lines(
         &self,
         account: AccountId,
         lines: &[&StatementLine],
@@ -164,7 +166,8 @@ impl DocumentSource<'_> {
         let labels = DocumentLabels::of(self.language);
         let mut remittance_texts =
             self.files.map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
-        let text_keys: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
+        let text_keys: Vec<u64> =
+            lines.iter().map(|line| payment_purpose_key(line.transfer.id.get())).collect();
         // If the lookup fails, the statement has less detail but is still correct.
         let manual_purposes =
             self.customers.and_then(|file| file.lookup_payment_purposes(&text_keys).ok()).unwrap_or_default();
@@ -180,8 +183,9 @@ impl DocumentSource<'_> {
         let internal_accounts = self.find_internal_account_numbers(&counterparties);
         let text = |(index, line): (usize, &&StatementLine)| {
             let transfer = &line.transfer;
-            let info =
-                remittance_texts.as_mut().and_then(|remittance_texts| remittance_texts.texts_for_line(line));
+            let info = remittance_texts
+                .as_mut()
+                .and_then(|remittance_texts| remittance_texts.remittance_for_statement_line(line));
             let details = info.as_ref().map(|info| info.texts.details.clone()).unwrap_or_default();
             let mandate =
                 (!details.mandate_id.is_empty()).then(|| fill!(labels.mandate, mandate = details.mandate_id));
@@ -193,7 +197,7 @@ impl DocumentSource<'_> {
             let is_known = name.is_some();
             let name = name.or_else(|| {
                 is_customer_account(counterparty)
-                    .then(|| self.unnamed_holder_label(counterparty, &internal_accounts))
+                    .then(|| self.unnamed_counterparty_label(counterparty, &internal_accounts))
             });
             let purpose = file_purpose.or_else(|| manual_purposes.get(index).cloned().flatten());
             let kind = self.describe_transfer_kind(transfer);
@@ -216,7 +220,7 @@ impl DocumentSource<'_> {
     }
 
     /// Returns the label for a counterparty without a name: the bank's name or the account number.
-    pub(crate) fn unnamed_holder_label(
+    pub(crate) fn unnamed_counterparty_label(
         &self,
         account: AccountId,
         internal_accounts: &BTreeSet<u64>,
@@ -260,7 +264,7 @@ fn start_of_day(day: i32) -> Timestamp {
 }
 
 /// Returns whether a transfer moves money. Pending transfers do not until they are posted.
-fn moves_money(transfer: &Transfer) -> bool {
+fn changes_posted_balance(transfer: &Transfer) -> bool {
     !transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER))
 }
 

@@ -8,17 +8,17 @@ use fen_tabular::{is_total_label, pad_with_zeros, parse_formatted_integer, strip
 use std::collections::{HashMap, HashSet};
 
 /// The maximum number of ids under which one account is looked up.
-const FORMER_IDS_MAX: usize = 8;
+const LEGACY_IDS_PER_ACCOUNT_MAX: usize = 8;
 
 /// The maximum number of digits in an account number.
 const ACCOUNT_NUMBER_DIGITS_MAX: usize = 34;
 
 /// The number of accounts that are probed to find out how many leading zeros their numbers had.
-const PROBED_ACCOUNTS_MAX: usize = 256;
+const PADDING_PROBE_ACCOUNTS_MAX: usize = 256;
 
 /// A customer account as named in the file.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct NamedAccount {
+pub(crate) struct SourceFileAccount {
     /// The name in the file.
     pub(crate) name: Box<str>,
     /// The id in the ledger.
@@ -37,17 +37,17 @@ pub(crate) struct ImportedAccounts {
     by_id: HashMap<u128, u32>,
     /// The index by account number without leading zeros.
     numbers: HashMap<Box<str>, u32>,
-    list: Vec<NamedAccount>,
+    list: Vec<SourceFileAccount>,
 }
 
 impl ImportedAccounts {
     /// Returns the account at an index.
-    pub(crate) fn get(&self, index: u32) -> &NamedAccount {
+    pub(crate) fn get(&self, index: u32) -> &SourceFileAccount {
         &self.list[index as usize]
     }
 
     /// Iterates over all accounts in index order.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &NamedAccount> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &SourceFileAccount> {
         self.list.iter()
     }
 
@@ -57,7 +57,7 @@ impl ImportedAccounts {
     }
 
     /// Removes the most recently added account if its name is really the label of a total.
-    pub(crate) fn remove_total_label(&mut self, index: u32) {
+    pub(crate) fn discard_total_row_account(&mut self, index: u32) {
         let is_last = index as usize + 1 == self.list.len();
         if is_last && self.list.last().is_some_and(|account| is_total_label(&account.name)) {
             self.list.pop();
@@ -81,10 +81,10 @@ impl ImportedAccounts {
     }
 
     /// Switches accounts to a former id if they exist in the ledger only under that id.
-    pub(crate) fn resolve_former_ids(&mut self, books: &ImportTarget) -> Result<(), ImportError> {
-        let mut named: Vec<&mut NamedAccount> =
+    pub(crate) fn resolve_legacy_account_ids(&mut self, books: &ImportTarget) -> Result<(), ImportError> {
+        let mut named: Vec<&mut SourceFileAccount> =
             self.list.iter_mut().filter(|account| !account.former_ids.is_empty()).collect();
-        for accounts in named.chunks_mut(EVENTS_MAX / FORMER_IDS_MAX) {
+        for accounts in named.chunks_mut(EVENTS_MAX / LEGACY_IDS_PER_ACCOUNT_MAX) {
             let ids =
                 accounts.iter().flat_map(|account| std::iter::once(&account.id).chain(&account.former_ids));
             let ids: Vec<u128> = ids.copied().collect();
@@ -108,18 +108,18 @@ impl ImportedAccounts {
         books: &ImportTarget,
         id: &dyn Fn(&str) -> u128,
     ) -> Result<(), ImportError> {
-        let is_number = |account: &NamedAccount| {
+        let is_number = |account: &SourceFileAccount| {
             pad_with_zeros(&account.name, ACCOUNT_NUMBER_DIGITS_MAX).is_some()
                 && strip_leading_zeros(&account.name).is_none()
         };
-        let mut unresolved: Vec<&mut NamedAccount> =
+        let mut unresolved: Vec<&mut SourceFileAccount> =
             self.list.iter_mut().filter(|account| is_number(account)).collect();
         let ids: Vec<u128> = unresolved.iter().map(|account| account.id).collect();
         let found = existing_accounts(books, &ids)?;
         unresolved.retain(|account| found.get(&account.id) != Some(&account.ledger));
         // All account numbers of a bank have the same length.
         let mut lengths = HashSet::new();
-        for account in unresolved.iter().take(PROBED_ACCOUNTS_MAX) {
+        for account in unresolved.iter().take(PADDING_PROBE_ACCOUNTS_MAX) {
             let names = (account.name.len() + 1..=ACCOUNT_NUMBER_DIGITS_MAX)
                 .map(|digits| (digits, pad_with_zeros(&account.name, digits)));
             let candidates: Vec<(usize, u128)> =
@@ -176,7 +176,7 @@ impl ImportedAccounts {
         if let Some(other) = self.numbers.get(digits).filter(|_| is_number).map(|other| self.get(*other)) {
             return Err(RowError::StrippedZeros { name: name.to_owned(), other: other.name.to_string() });
         }
-        let account = NamedAccount { name: name.into(), id, former_ids: former, ledger };
+        let account = SourceFileAccount { name: name.into(), id, former_ids: former, ledger };
         let index = u32::try_from(self.list.len()).map_err(|_| RowError::TooManyAccounts)?;
         self.list.push(account);
         self.by_name.insert(name.into(), index);

@@ -6,18 +6,20 @@
 
 use crate::mapping::{OpeningRule, RowOrder};
 use crate::row::ResolvedRow;
-use crate::running_balance::{BalanceMatch, PrintedRow, classify_difference, running_order};
+use crate::running_balance::{
+    AmountAndBalance, RunningBalanceMatch, classify_difference, order_by_running_balance,
+};
 use std::collections::HashMap;
 
 /// A row in its final order, with the result of its check.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct CheckedRow {
+pub(crate) struct BalanceCheckedRow {
     /// The row.
     pub(crate) row: ResolvedRow,
     /// The previous printed balance plus the row's amount.
     pub(crate) expected: i128,
     /// How that compares with the row's printed balance, or `None` if it has none.
-    pub(crate) agreement: Option<BalanceMatch>,
+    pub(crate) agreement: Option<RunningBalanceMatch>,
     /// The sum of the account's rows up to and including this one.
     pub(crate) sum: i128,
     /// Whether the account has an earlier printed balance.
@@ -33,7 +35,7 @@ struct RunningTotals {
 
 /// Counts of the check results.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct CheckCounts {
+pub struct BalanceCheckCounts {
     /// All rows.
     pub rows: u64,
     /// Rows whose printed balance matches.
@@ -48,13 +50,13 @@ pub struct CheckCounts {
     pub below_zero: u64,
 }
 
-impl CheckCounts {
-    fn count_row(&mut self, checked: &CheckedRow) {
+impl BalanceCheckCounts {
+    fn count_row(&mut self, checked: &BalanceCheckedRow) {
         self.rows += 1;
         match checked.agreement {
-            Some(BalanceMatch::Agrees) => self.agree += 1,
-            Some(BalanceMatch::Rounded) => self.rounded += 1,
-            Some(BalanceMatch::Breaks) => self.breaks += 1,
+            Some(RunningBalanceMatch::Agrees) => self.agree += 1,
+            Some(RunningBalanceMatch::Rounded) => self.rounded += 1,
+            Some(RunningBalanceMatch::Breaks) => self.breaks += 1,
             None => self.unprinted += 1,
         }
         self.below_zero += u64::from(checked.row.balance.is_some_and(|balance| balance < 0));
@@ -67,17 +69,17 @@ pub(crate) struct BalanceChecker {
     rounding: i128,
     opening: OpeningRule,
     running: Vec<RunningTotals>,
-    counts: CheckCounts,
+    counts: BalanceCheckCounts,
 }
 
 impl BalanceChecker {
     /// Creates a checker with a mapping's rules. `rounding` is in minor units.
     pub(crate) fn new(order: RowOrder, rounding: i128, opening: OpeningRule) -> Self {
-        Self { order, rounding, opening, running: Vec::new(), counts: CheckCounts::default() }
+        Self { order, rounding, opening, running: Vec::new(), counts: BalanceCheckCounts::default() }
     }
 
     /// Returns the counts so far.
-    pub(crate) fn counts(&self) -> CheckCounts {
+    pub(crate) fn counts(&self) -> BalanceCheckCounts {
         self.counts
     }
 
@@ -87,7 +89,7 @@ impl BalanceChecker {
     }
 
     /// Orders and checks the rows of one day, account by account.
-    pub(crate) fn check_day(&mut self, rows: Vec<ResolvedRow>) -> Vec<CheckedRow> {
+    pub(crate) fn check_day_balances(&mut self, rows: Vec<ResolvedRow>) -> Vec<BalanceCheckedRow> {
         match self.order {
             RowOrder::AsInTheFile => rows.into_iter().map(|row| self.check_row(row)).collect(),
             RowOrder::ByRunningBalance => {
@@ -108,15 +110,15 @@ impl BalanceChecker {
     /// balance.
     fn running_balance_order(&mut self, group: &[ResolvedRow]) -> Vec<usize> {
         let Some(first) = group.first() else { return Vec::new() };
-        let printed: Vec<PrintedRow> = group
+        let printed: Vec<AmountAndBalance> = group
             .iter()
-            .filter_map(|row| row.balance.map(|balance| PrintedRow { amount: row.amount, balance }))
+            .filter_map(|row| row.balance.map(|balance| AmountAndBalance { amount: row.amount, balance }))
             .collect();
         if printed.len() < group.len() {
             return (0..group.len()).collect();
         }
         let opening = self.balance_before(first);
-        running_order(opening, &printed, self.rounding)
+        order_by_running_balance(opening, &printed, self.rounding)
     }
 
     fn running_totals(&mut self, account: u32) -> &mut RunningTotals {
@@ -136,15 +138,20 @@ impl BalanceChecker {
         self.running_totals(row.account).printed.unwrap_or(opening)
     }
 
-    fn check_row(&mut self, row: ResolvedRow) -> CheckedRow {
+    fn check_row(&mut self, row: ResolvedRow) -> BalanceCheckedRow {
         let expected = self.balance_before(&row) + row.amount;
         let comparison = row.balance.map(|balance| classify_difference(expected - balance, self.rounding));
         let running = self.running_totals(row.account);
         let has_previous_balance = running.printed.is_some();
         running.printed = Some(row.balance.unwrap_or(expected));
         running.sum += row.amount;
-        let checked =
-            CheckedRow { sum: running.sum, row, expected, agreement: comparison, has_previous_balance };
+        let checked = BalanceCheckedRow {
+            sum: running.sum,
+            row,
+            expected,
+            agreement: comparison,
+            has_previous_balance,
+        };
         self.counts.count_row(&checked);
         checked
     }
@@ -184,7 +191,7 @@ mod tests {
         }
     }
 
-    fn row_numbers(checked: &[CheckedRow]) -> Vec<u64> {
+    fn row_numbers(checked: &[BalanceCheckedRow]) -> Vec<u64> {
         checked.iter().map(|checked| checked.row.number).collect()
     }
 
@@ -198,17 +205,17 @@ mod tests {
             sample_row(4, 3, 1, Some(51)),
             sample_row(5, 3, 1, Some(99)),
         ];
-        let checked = checker.check_day(day);
+        let checked = checker.check_day_balances(day);
         assert_eq!(row_numbers(&checked), [3, 1, 2, 4, 5]);
         let comparison: Vec<_> = checked.iter().filter_map(|checked| checked.agreement).collect();
         assert_eq!(
             comparison,
             [
-                BalanceMatch::Agrees,
-                BalanceMatch::Agrees,
-                BalanceMatch::Agrees,
-                BalanceMatch::Rounded,
-                BalanceMatch::Breaks
+                RunningBalanceMatch::Agrees,
+                RunningBalanceMatch::Agrees,
+                RunningBalanceMatch::Agrees,
+                RunningBalanceMatch::Rounded,
+                RunningBalanceMatch::Breaks
             ]
         );
         assert_eq!((checked[4].expected, checked[4].sum), (52, 42));
@@ -218,18 +225,20 @@ mod tests {
     #[test]
     fn row_without_balance_is_not_checked() {
         let mut checker = BalanceChecker::new(RowOrder::ByRunningBalance, 0, OpeningRule::Zero);
-        let checked = checker.check_day(vec![sample_row(1, 0, 5, None), sample_row(2, 0, 5, Some(10))]);
+        let checked =
+            checker.check_day_balances(vec![sample_row(1, 0, 5, None), sample_row(2, 0, 5, Some(10))]);
         assert_eq!(checked[0].agreement, None);
-        assert_eq!(checked[1].agreement, Some(BalanceMatch::Agrees));
+        assert_eq!(checked[1].agreement, Some(RunningBalanceMatch::Agrees));
         assert_eq!(checker.counts().unprinted, 1);
     }
 
     #[test]
     fn opening_balance_comes_from_the_first_row() {
         let mut checker = BalanceChecker::new(RowOrder::AsInTheFile, 0, OpeningRule::FromTheFirstRow);
-        let checked = checker.check_day(vec![sample_row(1, 0, 5, Some(105)), sample_row(2, 0, 5, Some(-1))]);
-        assert_eq!(checked[0].agreement, Some(BalanceMatch::Agrees));
-        assert_eq!(checked[1].agreement, Some(BalanceMatch::Breaks));
+        let checked =
+            checker.check_day_balances(vec![sample_row(1, 0, 5, Some(105)), sample_row(2, 0, 5, Some(-1))]);
+        assert_eq!(checked[0].agreement, Some(RunningBalanceMatch::Agrees));
+        assert_eq!(checked[1].agreement, Some(RunningBalanceMatch::Breaks));
         assert_eq!(checker.counts().below_zero, 1);
     }
 }

@@ -5,7 +5,7 @@ use crate::check::FirstPassResult;
 use crate::days::RowsByDay;
 use crate::error::ImportError;
 use crate::mapping::{Mapping, OpeningRule};
-use crate::misread::MisreadDetector;
+use crate::misread::MappingMismatchDetector;
 use fen_tabular::AmountFormat;
 
 /// Returns the amount format used in reports and in the mapping itself: the mapping's currency with a decimal
@@ -40,7 +40,7 @@ impl BalanceRule {
 
     /// Makes one pass over the rows without posting, to detect from the printed balances whether they are
     /// being misread.
-    pub(crate) fn check_for_misread_rows(
+    pub(crate) fn check_mapping_against_balances(
         self,
         mapping: &Mapping,
         checked: &FirstPassResult,
@@ -49,7 +49,7 @@ impl BalanceRule {
             return Ok(());
         }
         let mut checker = self.build_checker(mapping);
-        let mut evidence = MisreadDetector::default();
+        let mut evidence = MappingMismatchDetector::default();
         let mut days = RowsByDay::new(&checked.spool, checked.convention)?;
         loop {
             let day = days.next_day()?;
@@ -57,9 +57,9 @@ impl BalanceRule {
                 break;
             }
             checker
-                .check_day(day)
+                .check_day_balances(day)
                 .iter()
-                .for_each(|checked_row| evidence.record_debit_sign(checked_row, self.rounding));
+                .for_each(|checked_row| evidence.observe_checked_row(checked_row, self.rounding));
         }
         match evidence.rejection_reason() {
             None => Ok(()),

@@ -7,11 +7,11 @@ use crate::key::KEY_SEPARATOR;
 use crate::mapping::Mapping;
 use crate::progress::{ImportProgress, ProgressEvent, ProgressReader};
 use crate::report::SkippedLine;
-use crate::row::{DirectionIndicator, FileConventions, ImportRow, MinusInference};
-use crate::row_order::OrderDetector;
-use crate::source::{BadRow, ParsedRow, SourceFile, specified_decimal};
+use crate::row::{DirectionIndicator, FileConventions, ImportRow, MinusSignInference};
+use crate::row_order::RowOrderDetector;
+use crate::source::{BadRow, ParsedRow, SourceFile, configured_decimal_separator};
 use crate::spool::RowSpool;
-use crate::summary_rows::SummaryDetector;
+use crate::summary_rows::SummaryRowDetector;
 use data_encoding::HEXLOWER;
 use fen_tabular::{SeparatorDetector, Separators};
 use fen_terms::shown::{count, plural};
@@ -29,10 +29,10 @@ const BAD_ROWS_LISTED_MAX: usize = 20;
 const NON_DATA_LINES_MAX: usize = 20;
 
 /// The significant digits that a spreadsheet retains. It replaces the rest with zeros.
-const SPREADSHEET_DIGITS: usize = 15;
+const SPREADSHEET_PRECISION_DIGITS: usize = 15;
 
 /// This many zeros occur by chance in one file in a thousand.
-const SUSPICIOUS_ZEROS: usize = 3;
+const ROUNDING_EVIDENCE_ZEROS_MIN: usize = 3;
 
 /// Evidence of whether a spreadsheet has rounded the long numbers.
 #[derive(Default)]
@@ -46,14 +46,15 @@ struct SpreadsheetRoundingDetector {
 }
 
 impl SpreadsheetRoundingDetector {
-    fn record_debit_sign(&mut self, line: u64, cell: &str) {
-        let is_long = cell.len() > SPREADSHEET_DIGITS && cell.bytes().all(|byte| byte.is_ascii_digit());
+    fn observe_number(&mut self, line: u64, cell: &str) {
+        let is_long =
+            cell.len() > SPREADSHEET_PRECISION_DIGITS && cell.bytes().all(|byte| byte.is_ascii_digit());
         if !is_long {
             return;
         }
-        if cell[SPREADSHEET_DIGITS..].bytes().all(|byte| byte == b'0') {
+        if cell[SPREADSHEET_PRECISION_DIGITS..].bytes().all(|byte| byte == b'0') {
             self.rounded += 1;
-            self.zeros += cell.len() - SPREADSHEET_DIGITS;
+            self.zeros += cell.len() - SPREADSHEET_PRECISION_DIGITS;
             self.first.get_or_insert_with(|| (line, cell.to_owned()));
         } else {
             self.has_exact = true;
@@ -62,20 +63,21 @@ impl SpreadsheetRoundingDetector {
 
     /// Returns a warning if several numbers in the key look rounded. Numbers that are times of day may
     /// legitimately end in zeros.
-    fn key_warning(self) -> Option<String> {
+    fn rounded_key_warning(self) -> Option<String> {
         let (line, number) = self.first.filter(|_| self.rounded > 1 && !self.has_exact)?;
         Some(format!(
             "line {line}: {number} and all other long numbers in the key have only zeros after their \
-             {SPREADSHEET_DIGITS}th digit: if a spreadsheet rounded them, rows already in the ledger \
+             {SPREADSHEET_PRECISION_DIGITS}th digit: if a spreadsheet rounded them, rows already in the ledger \
              will not be recognised; import the bank's original file"
         ))
     }
 
     /// Returns a warning if account numbers look rounded. Each account must have been observed once.
-    fn account_warning(self) -> Option<String> {
-        let (_, number) = self.first.filter(|_| self.zeros >= SUSPICIOUS_ZEROS && !self.has_exact)?;
+    fn rounded_account_warning(self) -> Option<String> {
+        let (_, number) =
+            self.first.filter(|_| self.zeros >= ROUNDING_EVIDENCE_ZEROS_MIN && !self.has_exact)?;
         Some(format!(
-            "account {number} has only zeros after its {SPREADSHEET_DIGITS}th digit: if a \
+            "account {number} has only zeros after its {SPREADSHEET_PRECISION_DIGITS}th digit: if a \
              spreadsheet rounded it, several customers' money goes to an account that belongs to \
              none of them; import the bank's original file"
         ))
@@ -136,7 +138,7 @@ pub(crate) fn check_files(
 
 /// Detects the decimal separator from the files, unless the mapping specifies it.
 fn detect_separators(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Separators>, ImportError> {
-    if mapping.amount.is_none() || specified_decimal(mapping).is_some() {
+    if mapping.amount.is_none() || configured_decimal_separator(mapping).is_some() {
         return Ok(None);
     }
     let mut seen = SeparatorDetector::default();
@@ -155,9 +157,9 @@ fn detect_separators(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Sepa
 struct FirstPass {
     spool: RowSpool,
     accounts: ImportedAccounts,
-    trend: OrderDetector,
-    debits: MinusInference,
-    fees: MinusInference,
+    trend: RowOrderDetector,
+    debits: MinusSignInference,
+    fees: MinusSignInference,
     rows: u64,
     sections: u32,
     skipped: u64,
@@ -174,9 +176,9 @@ impl FirstPass {
         Self {
             spool: RowSpool::new(spool_directory),
             accounts: ImportedAccounts::default(),
-            trend: OrderDetector::default(),
-            debits: MinusInference::new(minus),
-            fees: MinusInference::new(minus),
+            trend: RowOrderDetector::default(),
+            debits: MinusSignInference::new(minus),
+            fees: MinusSignInference::new(minus),
             rows: 0,
             sections: 0,
             skipped: 0,
@@ -192,7 +194,7 @@ impl FirstPass {
         // Lines that may be titles, totals or notes. They are treated as such unless there are data rows both
         // above and below.
         let mut non_data_lines: Vec<BadRow> = Vec::new();
-        let mut sums = SummaryDetector::default();
+        let mut sums = SummaryRowDetector::default();
         let (mut good, bad_before, sections_before) = (0_u64, self.bad_count, self.sections);
         while let Some(row) = source.next(&mut self.accounts) {
             match row {
@@ -200,7 +202,7 @@ impl FirstPass {
                     entry.section += sections_before;
                     self.sections = entry.section + 1;
                     let entry = match sum {
-                        Some((kind, text)) => sums.hold_back(kind, entry, text),
+                        Some((kind, text)) => sums.defer_possible_summary_row(kind, entry, text),
                         None => Some(entry),
                     };
                     let Some(entry) = entry else { continue };
@@ -209,7 +211,7 @@ impl FirstPass {
                     }
                     non_data_lines.drain(..).for_each(|row| self.record_bad_row(&row));
                     good += 1;
-                    sums.record_debit_sign(&entry);
+                    sums.add_to_totals(&entry);
                     self.add_row(entry)?;
                 }
                 Err(row)
@@ -227,7 +229,7 @@ impl FirstPass {
         good += rows.len() as u64;
         rows.into_iter().try_for_each(|entry| self.add_row(entry))?;
         for (account, row) in total_rows {
-            self.accounts.remove_total_label(account);
+            self.accounts.discard_total_row_account(account);
             self.ignored_lines.push(row);
         }
         self.warnings.extend(source.warnings());
@@ -254,8 +256,8 @@ impl FirstPass {
             self.debits.record_debit_sign(entry.line, entry.amount);
         }
         self.fees.record_debit_sign(entry.line, entry.fee);
-        self.trend.record_debit_sign(&entry);
-        entry.key.text.split(KEY_SEPARATOR).for_each(|cell| self.numbers.record_debit_sign(entry.line, cell));
+        self.trend.observe_row(&entry);
+        entry.key.text.split(KEY_SEPARATOR).for_each(|cell| self.numbers.observe_number(entry.line, cell));
         self.rows = self.rows.max(entry.number);
         self.spool.push(entry)
     }
@@ -278,7 +280,7 @@ impl FirstPass {
     }
 
     fn finish(mut self, mapping: &Mapping, fingerprint: String) -> Result<FirstPassResult, ImportError> {
-        let minus = |directions: &MinusInference, prefix: &str| {
+        let minus = |directions: &MinusSignInference, prefix: &str| {
             directions.minus_meaning().map_err(|ambiguity| {
                 ImportError::rejected(format!("{prefix}{ambiguity}; nothing was imported")).with_help(
                     "set amount.minus = \"repeats the direction\" or \"reverses the row\" in the mapping",
@@ -297,9 +299,9 @@ impl FirstPass {
         };
         self.spool.finish()?;
         let mut accounts = SpreadsheetRoundingDetector::default();
-        self.accounts.iter().for_each(|account| accounts.record_debit_sign(0, &account.name));
-        self.warnings.extend(accounts.account_warning());
-        self.warnings.extend(self.numbers.key_warning());
+        self.accounts.iter().for_each(|account| accounts.observe_number(0, &account.name));
+        self.warnings.extend(accounts.rounded_account_warning());
+        self.warnings.extend(self.numbers.rounded_key_warning());
         Ok(FirstPassResult {
             spool: self.spool,
             convention,

@@ -40,10 +40,11 @@ impl CheckpointFile {
     }
 
     /// Returns the number of rows that need not be resent.
-    pub(crate) fn rows_present(&self, records: ImportedKind, ledger: &ImportTarget) -> u64 {
+    pub(crate) fn rows_already_imported(&self, records: ImportedKind, ledger: &ImportTarget) -> u64 {
         self.read()
             .filter(|checkpoint| {
-                checkpoint.order == POSTING_ORDER_VERSION && is_in_ledger(checkpoint, records, ledger)
+                checkpoint.order == POSTING_ORDER_VERSION
+                    && is_last_row_in_ledger(checkpoint, records, ledger)
             })
             .map_or(0, |checkpoint| checkpoint.rows)
     }
@@ -74,7 +75,11 @@ impl CheckpointFile {
 
 /// Checks that the checkpoint's last row is in the ledger. Rows are posted in order, so all earlier ones then
 /// are too.
-fn is_in_ledger(checkpoint: &ImportCheckpoint, records: ImportedKind, ledger: &ImportTarget) -> bool {
+fn is_last_row_in_ledger(
+    checkpoint: &ImportCheckpoint,
+    records: ImportedKind,
+    ledger: &ImportTarget,
+) -> bool {
     let id = u128::from(checkpoint.last.0) << 64 | u128::from(checkpoint.last.1);
     match records {
         ImportedKind::Transfers => ledger.transfer(TransferId::new(id)).is_ok_and(|found| found.is_some()),

@@ -504,8 +504,9 @@ pub(super) fn candidate_columns(role: ColumnRole, header: &[String]) -> Vec<usiz
     let mut found = Vec::new();
     for name in names {
         let name = canonical_name(name);
-        let is_match =
-            |known: &str| canonical_name(known) == name || strip_units(known) == name.trim_end_matches('.');
+        let is_match = |known: &str| {
+            canonical_name(known) == name || strip_currency_suffix(known) == name.trim_end_matches('.')
+        };
         let fits = |column: &usize| is_match(&header[*column]) && !found.contains(column);
         let matching: Vec<usize> = (0..header.len()).filter(fits).collect();
         found.extend(matching);
@@ -520,7 +521,7 @@ pub(super) fn currency_column(header: &[String]) -> Option<usize> {
 
 /// Strips units and full stops from names such as `Betrag (EUR)`, `Gutschrift in CHF`, `Débit euros` and
 /// `Withdrawal Amt.`.
-fn strip_units(name: &str) -> String {
+fn strip_currency_suffix(name: &str) -> String {
     let name = canonical_name(name);
     let name = name.split(['(', '[', '（']).next().unwrap_or_default();
     let is_unit = |word: &str| {
@@ -536,18 +537,18 @@ fn strip_units(name: &str) -> String {
 }
 
 /// Returns whether a column names the counterparty.
-pub(super) fn is_counterparty(name: &str) -> bool {
+pub(super) fn is_counterparty_column(name: &str) -> bool {
     let name = canonical_name(name);
     COUNTERPARTY_NAMES.iter().any(|word| name.contains(word))
 }
 
 /// Returns whether a value marks a row as neither a credit nor a debit.
-pub(super) fn is_neutral(value: &str) -> bool {
+pub(super) fn is_neutral_indicator(value: &str) -> bool {
     NEUTRAL_INDICATORS.contains(&&*canonical_name(value))
 }
 
 /// Returns whether a column can only contain the customer's own account.
-pub(super) fn is_own_account(name: &str) -> bool {
+pub(super) fn is_own_account_column(name: &str) -> bool {
     OWN_ACCOUNT_COLUMN_NAMES.contains(&&*canonical_name(name))
 }
 
@@ -571,7 +572,7 @@ pub(super) fn is_pending(cell: &str) -> bool {
 }
 
 /// Returns the pending status value that corresponds to a booked one.
-pub(super) fn pending_counterpart(value: &str) -> Option<&'static str> {
+pub(super) fn pending_status_for_booked(value: &str) -> Option<&'static str> {
     let value = canonical_name(value);
     BOOKED_AND_PENDING_STATUSES.iter().find(|(booked, _)| *booked == value).map(|(_, pending)| *pending)
 }

@@ -86,7 +86,7 @@ impl RuleMatcher {
                 .iter()
                 .flatten()
                 .filter(move |(condition_index, _)| *condition_index == index);
-            CellValue::for_matching(row.cell(*column), lists.map(|(_, values)| values))
+            CellValue::normalized_for_matching(row.cell(*column), lists.map(|(_, values)| values))
         };
         let cells: Vec<CellValue<'_>> = self.columns.iter().enumerate().map(value).collect();
         self.conditions
@@ -125,7 +125,7 @@ pub(super) enum CellValue<'r> {
 
 impl<'r> CellValue<'r> {
     /// Prepares a cell for matching against all of these lists.
-    pub(super) fn for_matching<'v>(
+    pub(super) fn normalized_for_matching<'v>(
         cell: &'r str,
         mut lists: impl Iterator<Item = &'v AcceptedValues>,
     ) -> Self {

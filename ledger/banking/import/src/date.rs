@@ -76,7 +76,7 @@ fn normalize_date_text(text: &str, format: &str) -> String {
 }
 
 /// Formats a day number, such as `2024-02-29`.
-pub(crate) fn date_text(day: u32) -> String {
+pub(crate) fn format_day_number(day: u32) -> String {
     let span = jiff::Span::new().try_days(i64::from(day));
     let date = span.and_then(|span| jiff::civil::Date::constant(1970, 1, 1).checked_add(span));
     date.map_or_else(|_| format!("day {day}"), |date| date.to_string())

@@ -31,7 +31,7 @@ impl<'s> RowsByDay<'s> {
             self.next = self.rows.next()?;
         }
         let count = day.len();
-        let mut day = without_overlap(day);
+        let mut day = remove_overlapping_rows(day);
         self.overlapping += (count - day.len()) as u64;
         if self.convention.is_newest_first {
             day.reverse();
@@ -47,7 +47,7 @@ impl<'s> RowsByDay<'s> {
 
 /// Removes a day's rows that occur in several exports. Of identical rows, it keeps the highest count found in
 /// any one export.
-fn without_overlap(day: Vec<ImportRow>) -> Vec<ImportRow> {
+fn remove_overlapping_rows(day: Vec<ImportRow>) -> Vec<ImportRow> {
     if day.iter().all(|entry| Some(entry.section) == day.first().map(|first| first.section)) {
         return day;
     }
@@ -55,11 +55,13 @@ fn without_overlap(day: Vec<ImportRow>) -> Vec<ImportRow> {
     let mut seen = HashMap::new();
     // A spreadsheet may have re-saved one of the exports. If a row has no seconds, the seconds of other rows
     // must be ignored.
-    let minute_key = |entry: &ImportRow| (entry.key.as_resaved(false), entry.account, entry.amount);
+    let minute_key =
+        |entry: &ImportRow| (entry.key.as_saved_by_spreadsheet(false), entry.account, entry.amount);
     let minutes: HashSet<_> = day.iter().filter(|entry| entry.key.has_no_seconds()).map(minute_key).collect();
     let is_new = |entry: &ImportRow| {
         let row = Some(minute_key(entry)).filter(|row| minutes.contains(row));
-        let row = row.unwrap_or_else(|| (entry.key.as_resaved(true), entry.account, entry.amount));
+        let row =
+            row.unwrap_or_else(|| (entry.key.as_saved_by_spreadsheet(true), entry.account, entry.amount));
         let (kept, section, count) = seen.entry(row).or_insert((0_u32, entry.section, 0_u32));
         if *section != entry.section {
             (*section, *count) = (entry.section, 0);
@@ -102,15 +104,15 @@ mod tests {
             entry(5, 2, "book"),
             entry(6, 2, "coffee"),
         ];
-        let kept: Vec<u64> = without_overlap(day).iter().map(|entry| entry.number).collect();
+        let kept: Vec<u64> = remove_overlapping_rows(day).iter().map(|entry| entry.number).collect();
         assert_eq!(kept, [1, 2, 4]);
         let timed = |keys: &[(u32, &str)]| {
             let day = keys.iter().zip(1..).map(|((section, key), number)| entry(number, *section, key));
-            without_overlap(day.collect()).len()
+            remove_overlapping_rows(day.collect()).len()
         };
         assert_eq!(timed(&[(0, "x 14:05:33"), (0, "x 14:05:47"), (1, "x 14:05"), (1, "x 14:05")]), 2);
         assert_eq!(timed(&[(0, "x 14:05:33"), (1, "x 14:05:47")]), 2, "two payments in the same minute");
         let single_export = vec![entry(1, 3, "coffee"), entry(2, 3, "coffee")];
-        assert_eq!(without_overlap(single_export).len(), 2);
+        assert_eq!(remove_overlapping_rows(single_export).len(), 2);
     }
 }

@@ -7,7 +7,7 @@ mod draft;
 
 use crate::balance_rule::{BalanceRule, plain_amount_format};
 use crate::check::{FirstPassResult, check_files};
-use crate::date::date_text;
+use crate::date::format_day_number;
 use crate::days::RowsByDay;
 use crate::error::ImportError;
 use crate::mapping::Mapping;
@@ -35,7 +35,8 @@ pub fn preview_mapping(file: &Path, text: &str, progress: &ImportProgress) -> Ma
         let mapping = Mapping::read(Path::new("the proposed mapping"), text)?;
         let checked = check_files(&[file.to_owned()], &mapping, text, None, progress)?;
         let rows = first_rows(&mapping, &checked)?;
-        let error = BalanceRule::from_mapping(&mapping)?.check_for_misread_rows(&mapping, &checked).err();
+        let error =
+            BalanceRule::from_mapping(&mapping)?.check_mapping_against_balances(&mapping, &checked).err();
         Ok(MappingPreview { rows, warnings: checked.warnings, error })
     };
     read().unwrap_or_else(|error| MappingPreview { error: Some(error), ..MappingPreview::default() })
@@ -52,7 +53,7 @@ fn first_rows(mapping: &Mapping, checked: &FirstPassResult) -> Result<Vec<[Strin
         }
         rows.extend(day.iter().take(PREVIEW_ROWS - rows.len()).map(|row| {
             [
-                date_text(row.day),
+                format_day_number(row.day),
                 checked.accounts.get(row.account).name.to_string(),
                 form.write(row.amount),
                 row.balance.map(|balance| form.write(balance)).unwrap_or_default(),

@@ -63,7 +63,7 @@ impl RowKey {
     }
 
     /// Returns the keys that the row has if re-saving its file removed or changed zeros.
-    pub(crate) fn resaved_variants(&self) -> Vec<String> {
+    pub(crate) fn spreadsheet_key_variants(&self) -> Vec<String> {
         let mut variants = self.variants();
         variants.retain(|text| **text != *self.text);
         variants
@@ -82,11 +82,11 @@ impl RowKey {
 
     /// Returns this key's variants with seconds added to or removed from its time. Spreadsheets omit the seconds
     /// in cells with a date and a time.
-    pub(crate) fn seconds_variants(&self) -> Vec<String> {
+    pub(crate) fn variants_with_seconds_toggled(&self) -> Vec<String> {
         if find_time_cell(&self.text).is_none() {
             return Vec::new();
         }
-        self.variants().iter().flat_map(|text| seconds_variants(text)).collect()
+        self.variants().iter().flat_map(|text| variants_with_seconds_toggled(text)).collect()
     }
 
     /// Returns whether the key has a time with seconds.
@@ -100,7 +100,7 @@ impl RowKey {
     }
 
     /// Returns the key as a spreadsheet would save it, with or without seconds.
-    pub(crate) fn as_resaved(&self, with_seconds: bool) -> Box<str> {
+    pub(crate) fn as_saved_by_spreadsheet(&self, with_seconds: bool) -> Box<str> {
         let text = without_leading_zeros(&self.text).unwrap_or_else(|| self.text.to_string());
         let cells = text.split(KEY_SEPARATOR).map(|cell| {
             toggle_trailing_zeros(cell)
@@ -110,7 +110,7 @@ impl RowKey {
         let text = cells.collect::<Vec<_>>().join(&KEY_SEPARATOR.to_string());
         let drops_seconds =
             !with_seconds && find_time_cell(&text).is_some_and(|(_, has_seconds)| has_seconds);
-        if drops_seconds { seconds_variants(&text).concat().into() } else { text.into() }
+        if drops_seconds { variants_with_seconds_toggled(&text).concat().into() } else { text.into() }
     }
 }
 
@@ -134,7 +134,7 @@ fn find_time_cell(text: &str) -> Option<(usize, bool)> {
 }
 
 /// Returns the key without its seconds or, if it has none, with every possible value of them.
-fn seconds_variants(text: &str) -> Vec<String> {
+fn variants_with_seconds_toggled(text: &str) -> Vec<String> {
     let Some((index, has_seconds)) = find_time_cell(text) else { return Vec::new() };
     let cells: Vec<&str> = text.split(KEY_SEPARATOR).collect();
     let with_cell = |cell: &str| {
@@ -165,14 +165,14 @@ impl RowKey {
         let variants =
             std::iter::once(&*self.text).chain(alternatives).filter_map(|text| padded_key(text, padding));
         let with_seconds = |text: String| {
-            let alternatives = seconds_variants(&text);
+            let alternatives = variants_with_seconds_toggled(&text);
             std::iter::once(text).chain(alternatives)
         };
         variants.flat_map(with_seconds).collect()
     }
 
     /// Returns every possible zero padding of one of the key's numbers and, with `pairs`, of two.
-    pub(crate) fn possible_paddings(&self, pairs: bool) -> Vec<ZeroPadding> {
+    pub(crate) fn possible_zero_paddings(&self, pairs: bool) -> Vec<ZeroPadding> {
         let lengths: Vec<(usize, usize)> = self
             .text
             .split(KEY_SEPARATOR)
@@ -267,11 +267,14 @@ impl KeyFormat {
             .map(|column| self.normalize_key_cell(*column, row.cell(*column), row_date))
             .collect();
         let normalized: Vec<&str> = cells.iter().map(|cell| &*cell.normalized).collect();
-        let others = [join_variant(&cells, KeyCell::legacy), join_variant(&cells, KeyCell::with_other_zeros)];
+        let others = [
+            build_key_variant(&cells, KeyCell::legacy),
+            build_key_variant(&cells, KeyCell::with_trailing_zeros_toggled),
+        ];
         let others: Vec<Box<str>> = others.into_iter().flatten().collect();
         RowKey {
             text: normalized.join(&KEY_SEPARATOR.to_string()).into(),
-            raw: join_variant(&cells, KeyCell::differing_value),
+            raw: build_key_variant(&cells, KeyCell::raw_value_if_different),
             alternatives: others.join(&TEXT_SEPARATOR.to_string()).into(),
         }
     }
@@ -281,7 +284,7 @@ impl KeyFormat {
             let amount = self.input_format.read(raw);
             let normalized = amount.map_or_else(
                 |_| normalize_preserving_case(raw),
-                |minor| Cow::Owned(self.output_format.write_grouped(minor)),
+                |minor| Cow::Owned(self.output_format.format_with_thousands_separator(minor)),
             );
             return KeyCell { raw, normalized, legacy: None, zeros: None };
         }
@@ -326,7 +329,7 @@ struct KeyCell<'r> {
 }
 
 impl KeyCell<'_> {
-    fn differing_value(&self) -> Option<&str> {
+    fn raw_value_if_different(&self) -> Option<&str> {
         (self.raw != self.normalized).then_some(self.raw)
     }
 
@@ -334,13 +337,13 @@ impl KeyCell<'_> {
         self.legacy.as_deref()
     }
 
-    fn with_other_zeros(&self) -> Option<&str> {
+    fn with_trailing_zeros_toggled(&self) -> Option<&str> {
         self.zeros.as_deref()
     }
 }
 
 /// Builds the key from an alternative form of its cells, if any cell has one.
-fn join_variant<'r>(
+fn build_key_variant<'r>(
     cells: &[KeyCell<'r>],
     form: for<'c> fn(&'c KeyCell<'r>) -> Option<&'c str>,
 ) -> Option<Box<str>> {
@@ -399,18 +402,18 @@ mod tests {
     #[test]
     fn leading_zeros_are_added_and_stripped() {
         let clean = RowKey::from("DE\u{1f}0017\u{1f}5");
-        assert_eq!(clean.resaved_variants(), ["DE\u{1f}17\u{1f}5"]);
+        assert_eq!(clean.spreadsheet_key_variants(), ["DE\u{1f}17\u{1f}5"]);
         let saved = RowKey::from("DE\u{1f}17\u{1f}5");
-        let paddings = saved.possible_paddings(false);
+        let paddings = saved.possible_zero_paddings(false);
         let pads_to = |padding: &ZeroPadding, text: &str| saved.padded_variants(padding) == [text];
         assert!(paddings.iter().any(|padding| pads_to(padding, &clean.text)));
         assert!(
             saved.padded_variants(&ZeroPadding(vec![(1, 2)])).is_empty(),
             "the number already has that many digits"
         );
-        let both = saved.possible_paddings(true);
+        let both = saved.possible_zero_paddings(true);
         assert!(both.iter().any(|padding| pads_to(padding, "DE\u{1f}0017\u{1f}05")));
-        assert!(RowKey::from("rent\u{1f}5.00").possible_paddings(true).is_empty());
+        assert!(RowKey::from("rent\u{1f}5.00").possible_zero_paddings(true).is_empty());
     }
 
     #[test]
@@ -427,19 +430,23 @@ mod tests {
         assert_eq!(&*spelt.text, "01.03.2025\u{1f}OCT-1\u{1f}-1,50\u{1f}12.50");
         let legacy = spelt.legacy_keys();
         assert!(legacy.contains(&"01.03.2025\u{1f}OCT1\u{1f}-1,50\u{1f}12.50".to_owned()), "{legacy:?}");
-        assert!(spelt.resaved_variants().contains(&"01.03.2025\u{1f}OCT-1\u{1f}-1,50\u{1f}12.5".to_owned()));
+        assert!(
+            spelt
+                .spreadsheet_key_variants()
+                .contains(&"01.03.2025\u{1f}OCT-1\u{1f}-1,50\u{1f}12.5".to_owned())
+        );
     }
 
     #[test]
     fn seconds_are_added_and_stripped() {
         let (clean, saved) =
             (RowKey::from("2026-03-02 14:05:33\u{1f}x"), RowKey::from("2026-03-02 14:05\u{1f}x"));
-        assert_eq!(clean.seconds_variants(), [&*saved.text]);
-        assert!(saved.seconds_variants().iter().any(|text| **text == *clean.text));
+        assert_eq!(clean.variants_with_seconds_toggled(), [&*saved.text]);
+        assert!(saved.variants_with_seconds_toggled().iter().any(|text| **text == *clean.text));
         assert!(clean.has_seconds() && !saved.has_seconds());
-        assert!(RowKey::from("5.00\u{1f}DE 14").seconds_variants().is_empty());
+        assert!(RowKey::from("5.00\u{1f}DE 14").variants_with_seconds_toggled().is_empty());
         let bank = RowKey::from("2026-03-02 14:05:33\u{1f}0017\u{1f}12.50");
-        assert_eq!(&*bank.as_resaved(false), "2026-03-02 14:05\u{1f}17\u{1f}12.5");
-        assert_eq!(&*bank.as_resaved(true), "2026-03-02 14:05:33\u{1f}17\u{1f}12.5");
+        assert_eq!(&*bank.as_saved_by_spreadsheet(false), "2026-03-02 14:05\u{1f}17\u{1f}12.5");
+        assert_eq!(&*bank.as_saved_by_spreadsheet(true), "2026-03-02 14:05:33\u{1f}17\u{1f}12.5");
     }
 }

@@ -47,7 +47,7 @@ mod error;
 mod progress;
 mod run;
 
-pub use balance_check::CheckCounts;
+pub use balance_check::BalanceCheckCounts;
 pub use error::{ImportError, ImportErrorCause};
 pub use exported::{
     ExportKind, ImportSummary, detect_export_kind, replay_into_cluster, replay_into_directory,

@@ -90,7 +90,7 @@ pub struct RejectedLoan {
 
 impl RejectedLoan {
     /// Formats the rejection for machine-readable output.
-    pub fn to_code(&self) -> String {
+    pub fn to_machine_readable(&self) -> String {
         format!("{}{}", self.loan, self.status)
     }
 
@@ -148,7 +148,7 @@ impl LoanImport {
 
     /// Imports the loans into the ledger.
     pub fn post(&self, books: &ImportTarget) -> Result<LoanImportSummary, ImportError> {
-        let as_of = read_day(&self.mapping.as_of, "%Y-%m-%d")
+        let as_of = parse_day(&self.mapping.as_of, "%Y-%m-%d")
             .map_err(|error| ImportError::rejected(error.to_string()))?;
         let mut migration =
             LoanMigration { books, mapping: &self.mapping, as_of, summary: LoanImportSummary::default() };
@@ -206,7 +206,7 @@ fn parse_loan_row(
         let parsed = form.read(row.cell(column)).map_err(LoanRowError::Amount)?;
         if parsed < 0 { Err(LoanRowError::NegativeAmount(row.cell(column).to_owned())) } else { Ok(parsed) }
     };
-    let day = |column: usize| read_day(row.cell(column), &mapping.date_format);
+    let day = |column: usize| parse_day(row.cell(column), &mapping.date_format);
     let number = |column: usize| {
         let cell = row.cell(column);
         let digits = match parse_formatted_integer(cell) {
@@ -240,7 +240,7 @@ fn parse_loan_row(
     })
 }
 
-fn read_day(text: &str, format: &str) -> Result<Day, DateError> {
+fn parse_day(text: &str, format: &str) -> Result<Day, DateError> {
     let day = i32::try_from(read_date(text, format)?).ok().and_then(Day::from_number);
     day.ok_or_else(|| DateError::OutOfRange(text.to_owned()))
 }
@@ -262,7 +262,10 @@ impl LoanMigration<'_> {
     }
 
     fn contra_account_id(&self) -> AccountId {
-        AccountId::new(super::posting::contra_id(self.mapping.ledger, self.mapping.contra.number))
+        AccountId::new(super::posting::derive_contra_account_id(
+            self.mapping.ledger,
+            self.mapping.contra.number,
+        ))
     }
 
     /// Checks the business date. A ledger that has none starts on the day after the file's as-of date.

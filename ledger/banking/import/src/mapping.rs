@@ -401,13 +401,13 @@ impl Mapping {
                 self.check_transfers()
             }
             (ImportedKind::Transfers, None) => Err(MappingError::MissingAmount),
-            (ImportedKind::Accounts, None) if self.balance.is_none() => self.check_contra(),
+            (ImportedKind::Accounts, None) if self.balance.is_none() => self.check_contra_rules(),
             (ImportedKind::Accounts, _) => Err(MappingError::AmountForAccounts),
         }
     }
 
     fn check_transfers(&self) -> Result<(), MappingError> {
-        self.check_contra()?;
+        self.check_contra_rules()?;
         if self.contra.is_empty() {
             return Err(MappingError::NoContraRule);
         }
@@ -425,14 +425,14 @@ impl Mapping {
         Ok(())
     }
 
-    fn check_contra(&self) -> Result<(), MappingError> {
+    fn check_contra_rules(&self) -> Result<(), MappingError> {
         let is_valid = |rule: &ContraRule| rule.code > 0 && rule.number > 0;
         if self.contra.iter().all(is_valid) { Ok(()) } else { Err(MappingError::ZeroContra) }
     }
 
     /// Returns whether rows with the same key are separate payments. By default they are if the key includes
     /// an amount: the row then has no bank reference, and two identical payments can be genuine.
-    pub(crate) fn distinguishes_equal_rows(&self) -> bool {
+    pub(crate) fn keeps_identical_rows(&self) -> bool {
         let Some(amount) = &self.amount else { return false };
         let balance = self.balance.as_ref().map(|rule| &rule.column);
         let amount_columns =

@@ -4,15 +4,15 @@
 //! inconsistent, or they become consistent when an amount's sign is inverted, the mapping is wrong and
 //! nothing may be posted.
 
-use crate::balance_check::CheckedRow;
-use crate::running_balance::BalanceMatch;
+use crate::balance_check::BalanceCheckedRow;
+use crate::running_balance::RunningBalanceMatch;
 
 /// Up to one row in this many may have an inverted sign and only be reported, as a bank error in a long file.
-const ROWS_PER_TOLERATED_INVERSION: u64 = 20;
+const ROWS_PER_TOLERATED_SIGN_ERROR: u64 = 20;
 
 /// The evidence from the balances so far.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct MisreadDetector {
+pub(crate) struct MappingMismatchDetector {
     /// The number of rows that follow another balance of their account, and how many of those are
     /// inconsistent.
     checked: u64,
@@ -31,12 +31,12 @@ struct SignCheckCounts {
     line: u64,
 }
 
-impl MisreadDetector {
+impl MappingMismatchDetector {
     /// Adds a row to the evidence. `rounding` is the source's rounding tolerance.
-    pub(crate) fn record_debit_sign(&mut self, checked_row: &CheckedRow, rounding: i128) {
+    pub(crate) fn observe_checked_row(&mut self, checked_row: &BalanceCheckedRow, rounding: i128) {
         let row = &checked_row.row;
         let (Some(agreement), Some(balance)) = (checked_row.agreement, row.balance) else { return };
-        let is_broken = agreement == BalanceMatch::Breaks;
+        let is_broken = agreement == RunningBalanceMatch::Breaks;
         self.checked += u64::from(checked_row.has_previous_balance);
         self.broken += u64::from(checked_row.has_previous_balance && is_broken);
         if row.amount == 0 {
@@ -60,7 +60,8 @@ impl MisreadDetector {
         for (direction, parsed_as, actual) in
             [(self.credits, "deposits", "withdrawals"), (self.debits, "withdrawals", "deposits")]
         {
-            if direction.inverted * ROWS_PER_TOLERATED_INVERSION > direction.inverted + direction.consistent {
+            if direction.inverted * ROWS_PER_TOLERATED_SIGN_ERROR > direction.inverted + direction.consistent
+            {
                 let SignCheckCounts { inverted, line, .. } = direction;
                 return Some((
                     format!(
@@ -89,9 +90,9 @@ mod tests {
     use crate::mapping::{OpeningRule, RowOrder};
     use crate::row::ResolvedRow;
 
-    fn detect_misread(rows: &[(i128, i128)]) -> Option<String> {
+    fn detect_mapping_mismatch(rows: &[(i128, i128)]) -> Option<String> {
         let mut checker = BalanceChecker::new(RowOrder::AsInTheFile, 0, OpeningRule::Zero);
-        let mut evidence = MisreadDetector::default();
+        let mut evidence = MappingMismatchDetector::default();
         let rows = rows.iter().copied().zip(1..).map(|((amount, balance), number)| ResolvedRow {
             number,
             line: number,
@@ -106,29 +107,35 @@ mod tests {
             user_data: (0, 0, 0),
         });
         checker
-            .check_day(rows.collect())
+            .check_day_balances(rows.collect())
             .iter()
-            .for_each(|checked_row| evidence.record_debit_sign(checked_row, 0));
+            .for_each(|checked_row| evidence.observe_checked_row(checked_row, 0));
         evidence.rejection_reason().map(|(message, _)| message)
     }
 
     #[test]
-    fn inverted_sign_is_distinguished_from_a_single_break() {
-        assert!(detect_misread(&[(900, 900), (400, 500), (100, 600), (100, 700), (50, 750)]).is_some());
+    fn inverted_sign_is_distinguished_from_one_balance_mismatch() {
+        assert!(
+            detect_mapping_mismatch(&[(900, 900), (400, 500), (100, 600), (100, 700), (50, 750)]).is_some()
+        );
         let mut long: Vec<(i128, i128)> = (1..=40).map(|number| (1, number)).collect();
         long.push((5, 35));
-        assert_eq!(detect_misread(&long), None, "one row in forty is only reported, like any other break");
-        let misread = detect_misread(&[(900, 900), (400, 500), (35, 465)]).unwrap();
+        assert_eq!(
+            detect_mapping_mismatch(&long),
+            None,
+            "one row in forty is only reported, like any other break"
+        );
+        let misread = detect_mapping_mismatch(&[(900, 900), (400, 500), (35, 465)]).unwrap();
         assert!(
             misread.starts_with("by the printed balances, 2 deposits are withdrawals (the first on line 2)")
         );
-        assert_eq!(detect_misread(&[(900, 900), (-400, 500), (-35, 400), (-5, 395)]), None);
+        assert_eq!(detect_mapping_mismatch(&[(900, 900), (-400, 500), (-35, 400), (-5, 395)]), None);
         assert_eq!(
-            detect_misread(&[(100, 700), (-5, 695)]),
+            detect_mapping_mismatch(&[(100, 700), (-5, 695)]),
             None,
             "the file starts after the account was opened"
         );
-        let shuffled = detect_misread(&[(1, 10), (2, 30), (3, 60), (4, 100)]).unwrap();
+        let shuffled = detect_mapping_mismatch(&[(1, 10), (2, 30), (3, 60), (4, 100)]).unwrap();
         assert_eq!(shuffled, "3 of 3 printed balances do not follow from the rows");
     }
 }

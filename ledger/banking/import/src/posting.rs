@@ -19,7 +19,7 @@ use crate::mapping::{ImportedKind, Mapping};
 use crate::row::ResolvedRow;
 use crate::row_ids::{AlternativeIds, RowId};
 use crate::target::ImportTarget;
-use crate::timestamps::{DayField, TimestampGenerator, timestamp_after};
+use crate::timestamps::{OriginalDateField, TimestampGenerator, timestamp_after};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX,
     LedgerCode, Timestamp, Transfer, TransferFlags, TransferId,
@@ -27,10 +27,10 @@ use fen_book::{
 use std::collections::{HashMap, HashSet};
 
 /// Maximum number of rejected or duplicate rows listed in the output. All of them are counted.
-const LISTED_ROWS_MAX: usize = 1_000;
+const LISTED_UNPOSTED_ROWS_MAX: usize = 1_000;
 
 /// Number of matched transfer ids after which the set is cleared. More than any account has in one day.
-const CLAIMED_IDS_MAX: usize = 1 << 20;
+const MATCHED_TRANSFER_IDS_MAX: usize = 1 << 20;
 
 /// Maximum number of retries of a rejected row, across all imports.
 const ATTEMPTS_MAX: u16 = 100;
@@ -68,7 +68,7 @@ pub struct UnpostedRow {
 }
 
 /// A row that is being posted.
-struct PendingRow {
+struct QueuedRow {
     row: u64,
     line: u64,
     day: u32,
@@ -80,7 +80,7 @@ struct PendingRow {
 }
 
 /// A transfer and the row that it comes from.
-type PendingTransfer = (Transfer, PendingRow);
+type QueuedTransfer = (Transfer, QueuedRow);
 
 /// Collects rows into batches and posts them.
 pub(crate) struct BatchPoster<'a> {
@@ -91,14 +91,14 @@ pub(crate) struct BatchPoster<'a> {
     skip: u64,
     seen: u64,
     timestamps: TimestampGenerator,
-    day_field: DayField,
+    day_field: OriginalDateField,
     opened: HashSet<u128>,
     account_names: HashMap<u128, String>,
     accounts: Vec<Account>,
-    transfers: Vec<PendingTransfer>,
-    openings: Vec<(Account, PendingRow)>,
+    transfers: Vec<QueuedTransfer>,
+    openings: Vec<(Account, QueuedRow)>,
     /// Rows to retry under their next id, because the previous one is consumed.
-    retries: Vec<PendingTransfer>,
+    retries: Vec<QueuedTransfer>,
     /// The zero paddings found so far in rows that are in the ledger.
     paddings: Vec<ZeroPadding>,
     /// Transfer ids claimed by rows of this import, as their own or as an alternative id. No other row may
@@ -124,8 +124,8 @@ impl<'a> BatchPoster<'a> {
             batch,
             skip,
             seen: 0,
-            timestamps: TimestampGenerator::new(ledger.booked_until()?),
-            day_field: DayField::smallest_unused(&mapping.user_data),
+            timestamps: TimestampGenerator::new(ledger.latest_timestamps()?),
+            day_field: OriginalDateField::smallest_unused_field(&mapping.user_data),
             opened: HashSet::new(),
             account_names: HashMap::new(),
             accounts: Vec::new(),
@@ -134,7 +134,7 @@ impl<'a> BatchPoster<'a> {
             retries: Vec::new(),
             paddings: Vec::new(),
             claimed: HashSet::new(),
-            probes: leading_zeros::PADDING_PROBES_MAX,
+            probes: leading_zeros::ZERO_PADDING_LOOKUPS_MAX,
             counts: PostingCounts { present: skip, ..PostingCounts::default() },
         })
     }
@@ -159,7 +159,7 @@ impl<'a> BatchPoster<'a> {
         self.timestamps.set_day(row.day);
         match self.mapping.records {
             ImportedKind::Transfers if id.is_duplicate => {
-                self.counts.count_outcome(RowOutcome::Duplicate, PendingRow::from_row(row), "exists");
+                self.counts.count_outcome(RowOutcome::Duplicate, QueuedRow::from_row(row), "exists");
             }
             ImportedKind::Transfers => self.push_transfer(row, id, accounts),
             ImportedKind::Accounts => self.push_account(row, accounts)?,
@@ -177,7 +177,7 @@ impl<'a> BatchPoster<'a> {
         let imported = accounts.get(row.account);
         let mapping = self.mapping;
         for rule in &mapping.contra {
-            let id = contra_id(imported.ledger, rule.number);
+            let id = derive_contra_account_id(imported.ledger, rule.number);
             if !self.opened.contains(&id) {
                 self.flush()?;
                 self.queue_account_opening(id, imported.ledger, rule.code, AccountFlags::NONE, &rule.name);
@@ -185,7 +185,7 @@ impl<'a> BatchPoster<'a> {
             }
         }
         if !self.opened.insert(imported.id) {
-            self.counts.count_outcome(RowOutcome::Duplicate, PendingRow::from_row(row), "exists");
+            self.counts.count_outcome(RowOutcome::Duplicate, QueuedRow::from_row(row), "exists");
             return Ok(());
         }
         let timestamp = self.timestamps.next_account_timestamp();
@@ -197,7 +197,7 @@ impl<'a> BatchPoster<'a> {
                 user_data_32: row.user_data.2,
                 ..imported_account(imported.id, imported.ledger, row.code, self.customer_flags, timestamp)
             };
-            self.openings.push((account, PendingRow::from_row(row)));
+            self.openings.push((account, QueuedRow::from_row(row)));
         }
         Ok(())
     }
@@ -205,7 +205,7 @@ impl<'a> BatchPoster<'a> {
     fn push_transfer(&mut self, row: &ResolvedRow, row_id: RowId, accounts: &ImportedAccounts) {
         let imported = accounts.get(row.account);
         let rule = &self.mapping.contra[row.contra as usize];
-        let contra = contra_id(imported.ledger, rule.number);
+        let contra = derive_contra_account_id(imported.ledger, rule.number);
         self.queue_account_opening(contra, imported.ledger, rule.code, AccountFlags::NONE, &rule.name);
         self.queue_account_opening(
             imported.id,
@@ -215,7 +215,7 @@ impl<'a> BatchPoster<'a> {
             &imported.name,
         );
         let (debit, credit) = if row.amount < 0 { (imported.id, contra) } else { (contra, imported.id) };
-        let timestamp = self.timestamps.next_transfer();
+        let timestamp = self.timestamps.next_transfer_timestamp();
         self.seen += 1;
         if self.seen <= self.skip {
             return;
@@ -235,12 +235,12 @@ impl<'a> BatchPoster<'a> {
             ..Transfer::default()
         };
         self.transfers
-            .push((transfer, PendingRow { alternatives: row_id.alternatives, ..PendingRow::from_row(row) }));
+            .push((transfer, QueuedRow { alternatives: row_id.alternatives, ..QueuedRow::from_row(row) }));
     }
 
     /// Posts the collected rows, opening accounts before the transfers that need them.
     pub(crate) fn flush(&mut self) -> Result<(), ImportError> {
-        self.flush_openings()?;
+        self.flush_account_rows()?;
         for batch in std::mem::take(&mut self.accounts).chunks(self.batch) {
             let statuses = self.open_accounts(batch.to_vec())?;
             for (account, (status, _)) in batch.iter().zip(statuses) {
@@ -254,7 +254,7 @@ impl<'a> BatchPoster<'a> {
         let mut requested = std::mem::take(&mut self.transfers);
         while !requested.is_empty() {
             let new = self.skip_already_posted(requested)?;
-            let new = self.skip_posted_with_padding(new)?;
+            let new = self.skip_rows_posted_zero_padded(new)?;
             let overtaken = self.post_with_timestamps(new)?;
             self.post_with_current_timestamps(overtaken)?;
             requested = std::mem::take(&mut self.retries);
@@ -264,19 +264,19 @@ impl<'a> BatchPoster<'a> {
 
     /// Counts a row as rejected or, if its id was consumed by an earlier rejection, retries it under the next
     /// id, since the cause may be gone.
-    fn reject_or_retry(&mut self, (transfer, pending): PendingTransfer, status: CreateTransferStatus) {
+    fn reject_or_retry(&mut self, (transfer, pending): QueuedTransfer, status: CreateTransferStatus) {
         if status != CreateTransferStatus::IdAlreadyFailed || pending.rejections >= ATTEMPTS_MAX {
             self.counts.count_outcome(RowOutcome::Rejected, pending, status.name());
             return;
         }
         let id = TransferId::new(RowId::retry_id(transfer.id.get()));
-        let pending = PendingRow { alternatives: None, rejections: pending.rejections + 1, ..pending };
+        let pending = QueuedRow { alternatives: None, rejections: pending.rejections + 1, ..pending };
         self.retries.push((Transfer { id, ..transfer }, pending));
     }
 
     /// Opens the accounts that are themselves rows.
-    fn flush_openings(&mut self) -> Result<(), ImportError> {
-        let (accounts, pending): (Vec<Account>, Vec<PendingRow>) = self.openings.drain(..).unzip();
+    fn flush_account_rows(&mut self) -> Result<(), ImportError> {
+        let (accounts, pending): (Vec<Account>, Vec<QueuedRow>) = self.openings.drain(..).unzip();
         let statuses = self.open_accounts(accounts)?;
         for (pending, (status, is_late)) in pending.into_iter().zip(statuses) {
             let row_outcome = match status == CreateAccountStatus::Created {
@@ -297,7 +297,7 @@ impl<'a> BatchPoster<'a> {
         &mut self,
         mut accounts: Vec<Account>,
     ) -> Result<Vec<(CreateAccountStatus, bool)>, ImportError> {
-        let is_late = self.timestamp_accounts(&mut accounts)?;
+        let is_late = self.adjust_account_timestamps(&mut accounts)?;
         let outcomes = self.ledger.create_accounts(&accounts)?;
         let mut statuses = Vec::with_capacity(accounts.len());
         for ((account, outcome), is_late) in accounts.iter().zip(outcomes).zip(is_late) {
@@ -327,7 +327,7 @@ impl<'a> BatchPoster<'a> {
 
     /// Moves the timestamps of new accounts past the ledger's latest one where necessary. Returns which
     /// accounts were late.
-    fn timestamp_accounts(&self, accounts: &mut [Account]) -> Result<Vec<bool>, ImportError> {
+    fn adjust_account_timestamps(&self, accounts: &mut [Account]) -> Result<Vec<bool>, ImportError> {
         let mut last = self.timestamps.until.accounts;
         let overtaken = accounts.iter().filter(|account| account.timestamp <= last);
         let ids: Vec<AccountId> = overtaken.map(|account| account.id).collect();
@@ -348,11 +348,11 @@ impl<'a> BatchPoster<'a> {
     /// Counts the rows that are already in the ledger and returns the others.
     fn skip_already_posted(
         &mut self,
-        requested: Vec<PendingTransfer>,
-    ) -> Result<Vec<PendingTransfer>, ImportError> {
+        requested: Vec<QueuedTransfer>,
+    ) -> Result<Vec<QueuedTransfer>, ImportError> {
         let until = self.timestamps.until;
         let may_exist = |transfer: &Transfer| until.only_now || transfer.timestamp <= until.transfers;
-        if self.claimed.len() >= CLAIMED_IDS_MAX {
+        if self.claimed.len() >= MATCHED_TRANSFER_IDS_MAX {
             self.claimed.clear();
         }
         self.claimed.extend(requested.iter().map(|(transfer, _)| transfer.id));
@@ -362,7 +362,7 @@ impl<'a> BatchPoster<'a> {
             return Ok(requested);
         }
         let found = self.lookup_transfers(&own_match)?;
-        let alternatives = |(transfer, pending): &PendingTransfer| -> Vec<TransferId> {
+        let alternatives = |(transfer, pending): &QueuedTransfer| -> Vec<TransferId> {
             let is_unmatched = may_exist(transfer) && !found.contains_key(&transfer.id);
             let alternative_ids = pending.alternatives.iter().filter(|_| is_unmatched);
             alternative_ids
@@ -416,7 +416,7 @@ impl<'a> BatchPoster<'a> {
         let plain = |transfer: &Transfer| Transfer {
             flags: transfer.flags.without(TransferFlags::IMPORTED),
             timestamp: Timestamp::ZERO,
-            ..self.day_field.with_day(*transfer, 0)
+            ..self.day_field.store_original_date(*transfer, 0)
         };
         plain(existing) == plain(requested)
     }
@@ -425,17 +425,17 @@ impl<'a> BatchPoster<'a> {
     /// ledger has overtaken in the meantime.
     fn post_with_timestamps(
         &mut self,
-        requested: Vec<PendingTransfer>,
-    ) -> Result<Vec<PendingTransfer>, ImportError> {
+        requested: Vec<QueuedTransfer>,
+    ) -> Result<Vec<QueuedTransfer>, ImportError> {
         if self.timestamps.until.only_now || requested.is_empty() {
             return Ok(requested);
         }
         let mut last = self.timestamps.until.transfers;
-        let with_valid_timestamp = |(transfer, pending): &PendingTransfer| {
+        let with_valid_timestamp = |(transfer, pending): &QueuedTransfer| {
             let is_late = transfer.timestamp <= last;
             last = transfer.timestamp.max(timestamp_after(last));
             let transfer = Transfer { timestamp: last, ..*transfer };
-            if is_late { self.day_field.with_day(transfer, pending.day) } else { transfer }
+            if is_late { self.day_field.store_original_date(transfer, pending.day) } else { transfer }
         };
         let transfers: Vec<Transfer> = requested.iter().map(with_valid_timestamp).collect();
         let outcomes = self.ledger.create_transfers(&transfers)?;
@@ -467,14 +467,14 @@ impl<'a> BatchPoster<'a> {
     }
 
     /// Posts rows with timestamps assigned by the ledger, like ordinary transfers.
-    fn post_with_current_timestamps(&mut self, requested: Vec<PendingTransfer>) -> Result<(), ImportError> {
+    fn post_with_current_timestamps(&mut self, requested: Vec<QueuedTransfer>) -> Result<(), ImportError> {
         if requested.is_empty() {
             return Ok(());
         }
-        let at_current_time = |(transfer, pending): &PendingTransfer| Transfer {
+        let at_current_time = |(transfer, pending): &QueuedTransfer| Transfer {
             flags: transfer.flags.without(TransferFlags::IMPORTED),
             timestamp: Timestamp::ZERO,
-            ..self.day_field.with_day(*transfer, pending.day)
+            ..self.day_field.store_original_date(*transfer, pending.day)
         };
         let transfers: Vec<Transfer> = requested.iter().map(at_current_time).collect();
         let outcomes = self.ledger.create_transfers(&transfers)?;
@@ -514,7 +514,7 @@ impl<'a> BatchPoster<'a> {
     }
 }
 
-impl PendingRow {
+impl QueuedRow {
     fn from_row(row: &ResolvedRow) -> Self {
         Self {
             row: row.number,
@@ -544,7 +544,7 @@ impl RowOutcome {
 }
 
 impl PostingCounts {
-    fn count_outcome(&mut self, row_outcome: RowOutcome, pending: PendingRow, status: &'static str) {
+    fn count_outcome(&mut self, row_outcome: RowOutcome, pending: QueuedRow, status: &'static str) {
         match row_outcome {
             RowOutcome::Created => self.created += 1,
             RowOutcome::Present => self.present += 1,
@@ -552,7 +552,7 @@ impl PostingCounts {
             RowOutcome::Rejected => self.rejected += 1,
         }
         if matches!(row_outcome, RowOutcome::Duplicate | RowOutcome::Rejected)
-            && self.not_posted.len() < LISTED_ROWS_MAX
+            && self.not_posted.len() < LISTED_UNPOSTED_ROWS_MAX
         {
             self.not_posted.push(UnpostedRow {
                 row: pending.row,
@@ -603,14 +603,14 @@ fn needs_current_timestamp(status: CreateTransferStatus) -> bool {
 
 /// Returns the id of one of the bank's own accounts: all ones in the upper half, then the ledger and the
 /// account's number.
-pub(crate) fn contra_id(ledger: u32, number: u32) -> u128 {
+pub(crate) fn derive_contra_account_id(ledger: u32, number: u32) -> u128 {
     u128::from(u64::MAX) << 64 | u128::from(ledger) << 32 | u128::from(number)
 }
 
 fn account_flags(names: &[String]) -> Result<AccountFlags, ImportError> {
     let mut flags = AccountFlags::NONE;
     for name in names {
-        let allowed = AccountFlags::NAMES.iter().filter(|(_, flag)| !is_set_by_the_import(*flag));
+        let allowed = AccountFlags::NAMES.iter().filter(|(_, flag)| !is_flag_reserved_for_import(*flag));
         let Some((_, flag)) = allowed.clone().find(|(flag_name, _)| flag_name == name) else {
             let flag_name: Vec<&str> = allowed.map(|(flag_name, _)| *flag_name).collect();
             return Err(ImportError::usage(format!("account.flags: '{name}' is not an allowed flag"))
@@ -621,6 +621,6 @@ fn account_flags(names: &[String]) -> Result<AccountFlags, ImportError> {
     Ok(flags)
 }
 
-fn is_set_by_the_import(flag: AccountFlags) -> bool {
+fn is_flag_reserved_for_import(flag: AccountFlags) -> bool {
     flag == AccountFlags::LINKED || flag == AccountFlags::IMPORTED || flag == AccountFlags::CLOSED
 }

@@ -2,20 +2,20 @@
 //! amounts, and the totals are returned.
 
 use crate::accounts::ImportedAccounts;
-use crate::balance_check::{CheckCounts, CheckedRow};
-use crate::date::date_text;
+use crate::balance_check::{BalanceCheckCounts, BalanceCheckedRow};
+use crate::date::format_day_number;
 use crate::error::ImportError;
 use crate::mapping::ImportedKind;
 use crate::posting::PostingCounts;
-use crate::running_balance::BalanceMatch;
-use fen_tabular::{AmountFormat, as_text_cell};
+use crate::running_balance::RunningBalanceMatch;
+use fen_tabular::{AmountFormat, escape_formula_cell};
 use serde::Serialize;
 use std::fs::File;
 use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 
 /// Maximum number of breaks listed in the output and the JSON. The report file has all of them.
-const LISTED_BREAKS_MAX: usize = 1_000;
+const LISTED_BALANCE_MISMATCHES_MAX: usize = 1_000;
 
 /// A row whose printed balance differs.
 #[derive(Serialize, Clone, PartialEq, Eq, Debug)]
@@ -45,13 +45,13 @@ pub struct Difference {
 }
 
 /// Writes differences as they are found.
-pub(crate) struct DifferenceReport {
+pub(crate) struct BalanceMismatchReport {
     form: AmountFormat,
     file: Option<(PathBuf, csv::Writer<BufWriter<File>>)>,
     breaks: Vec<Difference>,
 }
 
-impl DifferenceReport {
+impl BalanceMismatchReport {
     /// Starts a report. Without a path no file is written, but breaks are still collected.
     pub(crate) fn new(path: Option<PathBuf>, form: AmountFormat) -> Result<Self, ImportError> {
         let file = match path {
@@ -70,13 +70,13 @@ impl DifferenceReport {
     /// Records a row if its balance differs.
     pub(crate) fn record_row(
         &mut self,
-        checked: &CheckedRow,
+        checked: &BalanceCheckedRow,
         accounts: &ImportedAccounts,
     ) -> Result<(), ImportError> {
         let kind = match checked.agreement {
-            Some(BalanceMatch::Rounded) => "rounding",
-            Some(BalanceMatch::Breaks) => "break",
-            Some(BalanceMatch::Agrees) | None => return Ok(()),
+            Some(RunningBalanceMatch::Rounded) => "rounding",
+            Some(RunningBalanceMatch::Breaks) => "break",
+            Some(RunningBalanceMatch::Agrees) | None => return Ok(()),
         };
         let row = &checked.row;
         let printed = row.balance.unwrap_or_default();
@@ -85,7 +85,7 @@ impl DifferenceReport {
             line: row.line,
             key: row.display_key(),
             account: accounts.get(row.account).name.clone(),
-            date: date_text(row.day),
+            date: format_day_number(row.day),
             amount: self.form.write(row.amount),
             expected: self.form.write(checked.expected),
             printed: self.form.write(printed),
@@ -94,7 +94,7 @@ impl DifferenceReport {
             ledger_balance: self.form.write(checked.sum),
         };
         if let Some((path, writer)) = &mut self.file {
-            let text = |text: &str| as_text_cell(text).into();
+            let text = |text: &str| escape_formula_cell(text).into();
             let cells = Difference {
                 key: text(&difference.key),
                 account: text(&difference.account),
@@ -102,7 +102,7 @@ impl DifferenceReport {
             };
             writer.serialize(&cells).map_err(|error| write_error(path, &error))?;
         }
-        if kind == "break" && self.breaks.len() < LISTED_BREAKS_MAX {
+        if kind == "break" && self.breaks.len() < LISTED_BALANCE_MISMATCHES_MAX {
             self.breaks.push(difference);
         }
         Ok(())
@@ -167,7 +167,7 @@ pub struct ImportOutcome {
     /// The kind of record that the rows represent.
     pub records: ImportedKind,
     /// The results of checking the printed balances.
-    pub balance_counts: CheckCounts,
+    pub balance_counts: BalanceCheckCounts,
     /// The outcome counts of the rows.
     pub posted: PostingCounts,
     /// Lines that are not data rows.

@@ -86,7 +86,7 @@ impl ResolvedRow {
 /// Such a minus either repeats the direction or reverses the row. The file as a whole decides; if it contains
 /// both forms, the meaning is ambiguous and the file is rejected.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct MinusInference {
+pub(crate) struct MinusSignInference {
     specified: Option<MinusMeaning>,
     /// The lines of the first debit with a minus and the first without.
     minus: Option<u64>,
@@ -104,7 +104,7 @@ pub(crate) struct AmbiguousMinusError {
     unsigned_line: u64,
 }
 
-impl MinusInference {
+impl MinusSignInference {
     /// Creates the state with the meaning that the mapping specifies, if any.
     pub(crate) fn new(specified: Option<MinusMeaning>) -> Self {
         Self { specified, ..Self::default() }
@@ -132,7 +132,7 @@ impl MinusInference {
 }
 
 /// Returns the effect of a debit on the account, which is negative unless the debit is a reversal.
-fn debit_effect(amount: i128, minus: MinusMeaning) -> i128 {
+fn signed_debit_amount(amount: i128, minus: MinusMeaning) -> i128 {
     match minus {
         MinusMeaning::Reverses => -amount,
         MinusMeaning::Repeats => -amount.abs(),
@@ -159,7 +159,7 @@ impl ImportRow {
     fn signed_amount(&self, minus: MinusMeaning) -> i128 {
         match self.side {
             DirectionIndicator::Signed | DirectionIndicator::Credit => self.amount,
-            DirectionIndicator::Debit => debit_effect(self.amount, minus),
+            DirectionIndicator::Debit => signed_debit_amount(self.amount, minus),
         }
     }
 
@@ -170,7 +170,7 @@ impl ImportRow {
         convention: &FileConventions,
     ) -> impl Iterator<Item = ResolvedRow> {
         let amount = self.signed_amount(convention.minus);
-        let fee_amount = debit_effect(self.fee, convention.fee_minus);
+        let fee_amount = signed_debit_amount(self.fee, convention.fee_minus);
         let row = ResolvedRow {
             number: self.number,
             line: self.line,
@@ -222,7 +222,7 @@ mod tests {
         specified: Option<MinusMeaning>,
         entries: &[ImportRow],
     ) -> Result<Vec<i128>, AmbiguousMinusError> {
-        let mut inference = MinusInference::new(specified);
+        let mut inference = MinusSignInference::new(specified);
         let debits = entries.iter().filter(|entry| entry.side == DirectionIndicator::Debit);
         debits.for_each(|entry| inference.record_debit_sign(entry.line, entry.amount));
         let minus = inference.minus_meaning()?;

@@ -1,6 +1,6 @@
 //! Errors in one row of a bank's CSV file.
 
-use crate::date::{DateError, date_text};
+use crate::date::{DateError, format_day_number};
 use fen_tabular::{AmountError, TableError};
 use std::fmt;
 use thiserror::Error;
@@ -55,7 +55,7 @@ impl fmt::Display for CellLocation {
 pub(crate) enum CellError {
     #[error(transparent)]
     Date(DateError),
-    #[error("{} is in the future: check the year", date_text(*.0))]
+    #[error("{} is in the future: check the year", format_day_number(*.0))]
     FutureDate(u32),
     #[error("{0}; {help}", help = .0.help())]
     Amount(AmountError),

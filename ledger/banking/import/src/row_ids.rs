@@ -4,7 +4,7 @@
 //! second one of a day gets its own id. The first keeps the plain id, so rows already in the ledger are
 //! unaffected.
 
-use crate::balance_check::CheckedRow;
+use crate::balance_check::BalanceCheckedRow;
 use crate::key::KEY_SEPARATOR;
 use crate::key::{RowKey, ZeroPadding};
 use std::collections::HashMap;
@@ -41,7 +41,7 @@ pub(crate) struct AlternativeIds {
     /// as written in the file.
     occurrence: u32,
     occurrence_as_written: u32,
-    distinguishes_equal_rows: bool,
+    keeps_identical_rows: bool,
     namespace: Uuid,
     /// Whether the key has numbers that may have lost leading zeros.
     pub(crate) has_bare_numbers: bool,
@@ -54,14 +54,14 @@ impl AlternativeIds {
         let mut ids: Vec<u128> = former.iter().map(|key| self.id(key, self.occurrence_as_written)).collect();
         // Rows may have been identical while the distinguishing part was missing, or may be identical now.
         let ids_for = |key: &String, limit| {
-            occurrence_candidates(self.occurrence, limit)
+            candidate_occurrence_numbers(self.occurrence, limit)
                 .map(|occurrence| self.id(key, occurrence))
                 .collect::<Vec<u128>>()
         };
-        let limit = if self.distinguishes_equal_rows { IDENTICAL_ROWS_MAX } else { 1 };
-        ids.extend(self.key.resaved_variants().iter().flat_map(|key| ids_for(key, limit)));
+        let limit = if self.keeps_identical_rows { IDENTICAL_ROWS_MAX } else { 1 };
+        ids.extend(self.key.spreadsheet_key_variants().iter().flat_map(|key| ids_for(key, limit)));
         let limit = if self.key.has_seconds() { limit } else { self.occurrence.min(limit) };
-        ids.extend(self.key.seconds_variants().iter().flat_map(|key| ids_for(key, limit)));
+        ids.extend(self.key.variants_with_seconds_toggled().iter().flat_map(|key| ids_for(key, limit)));
         ids
     }
 
@@ -70,7 +70,7 @@ impl AlternativeIds {
         let keys = self.key.padded_variants(padding);
         let limit = self.occurrence.min(IDENTICAL_ROWS_MAX);
         let ids = |key: &String| {
-            occurrence_candidates(self.occurrence, limit)
+            candidate_occurrence_numbers(self.occurrence, limit)
                 .map(|occurrence| self.id(key, occurrence))
                 .collect::<Vec<u128>>()
         };
@@ -78,8 +78,8 @@ impl AlternativeIds {
     }
 
     /// Returns every possible zero padding.
-    pub(crate) fn possible_paddings(&self, pairs: bool) -> Vec<ZeroPadding> {
-        self.key.possible_paddings(pairs)
+    pub(crate) fn possible_zero_paddings(&self, pairs: bool) -> Vec<ZeroPadding> {
+        self.key.possible_zero_paddings(pairs)
     }
 
     fn id(&self, key: &str, occurrence: u32) -> u128 {
@@ -91,29 +91,29 @@ impl AlternativeIds {
 #[derive(Debug)]
 pub(crate) struct IdAssigner {
     namespace: Uuid,
-    distinguishes_equal_rows: bool,
+    keeps_identical_rows: bool,
     has_history: bool,
 }
 
 impl IdAssigner {
     /// Creates an assigner from the mapping's namespace, whether rows with the same key are separate
     /// payments, and whether the ledger has history that rows may already be part of.
-    pub(crate) fn new(namespace: Uuid, distinguishes_equal_rows: bool, has_history: bool) -> Self {
-        Self { namespace, distinguishes_equal_rows, has_history }
+    pub(crate) fn new(namespace: Uuid, keeps_identical_rows: bool, has_history: bool) -> Self {
+        Self { namespace, keeps_identical_rows, has_history }
     }
 
     /// Returns the ids of one day's rows.
-    pub(crate) fn assign_day(&self, day: &[CheckedRow]) -> Vec<RowId> {
+    pub(crate) fn assign_ids_for_day(&self, day: &[BalanceCheckedRow]) -> Vec<RowId> {
         let mut seen: HashMap<(&str, bool), u32> = HashMap::with_capacity(day.len());
         let mut seen_written: HashMap<(&str, bool), u32> = HashMap::new();
         let mut row_ids = Vec::with_capacity(day.len());
-        for CheckedRow { row, .. } in day {
+        for BalanceCheckedRow { row, .. } in day {
             let count = seen.entry((&row.key.text, row.is_fee)).or_default();
             *count += 1;
-            let occurrence = if self.distinguishes_equal_rows { *count } else { 1 };
+            let occurrence = if self.keeps_identical_rows { *count } else { 1 };
             let (id, is_duplicate) = (
                 id(self.namespace, &row.key.text, row.is_fee, occurrence),
-                !self.distinguishes_equal_rows && *count > 1,
+                !self.keeps_identical_rows && *count > 1,
             );
             let alternatives = self.has_history.then(|| {
                 let count = seen_written.entry((row.key.raw_text(), row.is_fee)).or_default();
@@ -122,8 +122,8 @@ impl IdAssigner {
                     key: row.key.clone(),
                     is_fee: row.is_fee,
                     occurrence,
-                    occurrence_as_written: if self.distinguishes_equal_rows { *count } else { 1 },
-                    distinguishes_equal_rows: self.distinguishes_equal_rows,
+                    occurrence_as_written: if self.keeps_identical_rows { *count } else { 1 },
+                    keeps_identical_rows: self.keeps_identical_rows,
                     namespace: self.namespace,
                     has_bare_numbers: row.key.has_unpadded_numbers(),
                 })
@@ -135,7 +135,7 @@ impl IdAssigner {
 }
 
 /// Returns a row's own occurrence number, followed by the other numbers from 1 to `limit`.
-fn occurrence_candidates(own_occurrence: u32, limit: u32) -> impl Iterator<Item = u32> {
+fn candidate_occurrence_numbers(own_occurrence: u32, limit: u32) -> impl Iterator<Item = u32> {
     std::iter::once(own_occurrence).chain((1..=limit).filter(move |other| *other != own_occurrence))
 }
 

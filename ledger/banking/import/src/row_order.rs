@@ -8,7 +8,7 @@ use crate::row::ImportRow;
 
 /// The ordering evidence collected so far.
 #[derive(Default, Debug)]
-pub(crate) struct OrderDetector {
+pub(crate) struct RowOrderDetector {
     last: Vec<Option<LastRow>>,
     rising: u64,
     falling: u64,
@@ -24,9 +24,9 @@ struct LastRow {
     balance: Option<i128>,
 }
 
-impl OrderDetector {
+impl RowOrderDetector {
     /// Records the next row of the file.
-    pub(crate) fn record_debit_sign(&mut self, entry: &ImportRow) {
+    pub(crate) fn observe_row(&mut self, entry: &ImportRow) {
         let index = entry.account as usize;
         if index >= self.last.len() {
             self.last.resize(index + 1, None);
@@ -56,12 +56,12 @@ mod tests {
     use crate::row::DirectionIndicator;
 
     fn is_newest_first(rows: &[(u32, u32, i128, Option<i128>)]) -> bool {
-        let mut detector = OrderDetector::default();
+        let mut detector = RowOrderDetector::default();
         for ((account, day, amount, balance), number) in rows.iter().copied().zip(1..) {
             let user_data = (0, 0, 0);
             let (side, fee, contra, code) = (DirectionIndicator::Signed, 0, 0, 1);
             let key = "".into();
-            detector.record_debit_sign(&ImportRow {
+            detector.observe_row(&ImportRow {
                 number,
                 line: number,
                 section: 0,
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn dates_decide_first_then_balances() {
+    fn row_order_is_inferred_from_dates_then_balances() {
         assert!(is_newest_first(&[(0, 9, 1, None), (0, 8, 1, None), (1, 9, 1, None), (1, 7, 1, None)]));
         assert!(!is_newest_first(&[(0, 8, 1, None), (0, 9, 1, None), (1, 7, 1, None)]));
         assert!(!is_newest_first(&[(0, 8, 1, None), (0, 8, 1, None)]));

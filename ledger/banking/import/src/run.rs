@@ -1,15 +1,15 @@
 //! The two phases of an import with a mapping: checking the files, then posting their rows.
 
-use crate::balance_check::{BalanceChecker, CheckedRow};
+use crate::balance_check::{BalanceCheckedRow, BalanceChecker};
 use crate::balance_rule::{BalanceRule, plain_amount_format};
 use crate::check::{FirstPassResult, check_files};
 use crate::checkpoint::CheckpointFile;
 use crate::days::RowsByDay;
 use crate::error::ImportError;
 use crate::mapping::{AccountNaming, ImportedKind, Mapping};
-use crate::posting::{BatchPoster, contra_id};
+use crate::posting::{BatchPoster, derive_contra_account_id};
 use crate::progress::{ImportProgress, ProgressEvent};
-use crate::report::{DifferenceReport, ImportOutcome, LedgerTotals};
+use crate::report::{BalanceMismatchReport, ImportOutcome, LedgerTotals};
 use crate::row_ids::{IdAssigner, RowId};
 use crate::source::derive_account_id;
 use crate::target::ImportTarget;
@@ -49,7 +49,7 @@ impl CheckedImport {
         let mapping = Mapping::read(map, text)?;
         let rule = BalanceRule::from_mapping(&mapping)?;
         let checked = check_files(files, &mapping, text, spool_directory, progress)?;
-        rule.check_for_misread_rows(&mapping, &checked)?;
+        rule.check_mapping_against_balances(&mapping, &checked)?;
         Ok(Self { mapping, rule, checked })
     }
 
@@ -73,7 +73,7 @@ impl CheckedImport {
         progress: &ImportProgress,
     ) -> Result<ImportOutcome, ImportError> {
         let Self { mapping, rule, mut checked } = self;
-        checked.accounts.resolve_former_ids(ledger)?;
+        checked.accounts.resolve_legacy_account_ids(ledger)?;
         if mapping.account.id != Some(AccountNaming::Number) {
             let namespace = mapping.id_namespace();
             checked.accounts.resolve_leading_zeros(ledger, &|name| derive_account_id(namespace, name))?;
@@ -84,14 +84,14 @@ impl CheckedImport {
             .map(Path::to_owned)
             .or_else(|| imports.as_ref().map(|dir| dir.join(checked.fingerprint.clone() + ".csv")));
         let mark = CheckpointFile::new(imports.as_deref(), &checked.fingerprint);
-        let skip = mark.rows_present(mapping.records, ledger);
+        let skip = mark.rows_already_imported(mapping.records, ledger);
         let posting = BatchPoster::new(ledger, &mapping, options.batch_size, skip)?;
         let has_history = posting.has_history();
         let mut import = RunningImport {
             posting,
             balance_checker: rule.build_checker(&mapping),
-            report: DifferenceReport::new(report_path, plain_amount_format(&mapping))?,
-            names: IdAssigner::new(mapping.id_namespace(), mapping.distinguishes_equal_rows(), has_history),
+            report: BalanceMismatchReport::new(report_path, plain_amount_format(&mapping))?,
+            names: IdAssigner::new(mapping.id_namespace(), mapping.keeps_identical_rows(), has_history),
             mark,
         };
         let overlapping = import.post_rows(&mapping, &checked, progress)?;
@@ -131,7 +131,7 @@ fn imports_directory(data: Option<&Path>) -> Result<Option<PathBuf>, ImportError
 struct RunningImport<'a> {
     posting: BatchPoster<'a>,
     balance_checker: BalanceChecker,
-    report: DifferenceReport,
+    report: BalanceMismatchReport,
     names: IdAssigner,
     mark: CheckpointFile,
 }
@@ -152,11 +152,11 @@ impl RunningImport<'_> {
             if day.is_empty() {
                 break;
             }
-            let day = self.balance_checker.check_day(day);
-            let names = self.names.assign_day(&day);
+            let day = self.balance_checker.check_day_balances(day);
+            let names = self.names.assign_ids_for_day(&day);
             for (checked_row, name) in day.iter().zip(names) {
                 self.report.record_row(checked_row, &checked.accounts)?;
-                let id = id_in_ledger(checked_row, &name, mapping, checked);
+                let id = row_id_in_ledger(checked_row, &name, mapping, checked);
                 if self.posting.push(&checked_row.row, name, &checked.accounts)? {
                     self.save_progress(id);
                 }
@@ -193,7 +193,10 @@ impl RunningImport<'_> {
     ) -> Result<(u64, Vec<LedgerTotals>), ImportError> {
         let mut expected: BTreeMap<u128, Option<i128>> = BTreeMap::new();
         for (account, index) in checked.accounts.iter().zip(0_u32..) {
-            let bank = mapping.contra.iter().map(|rule| (contra_id(account.ledger, rule.number), None));
+            let bank = mapping
+                .contra
+                .iter()
+                .map(|rule| (derive_contra_account_id(account.ledger, rule.number), None));
             expected.extend(bank);
             expected.insert(account.id, Some(self.balance_checker.running_sum(index)));
         }
@@ -219,8 +222,8 @@ impl RunningImport<'_> {
 }
 
 /// Returns a row's id in the ledger.
-fn id_in_ledger(
-    checked_row: &CheckedRow,
+fn row_id_in_ledger(
+    checked_row: &BalanceCheckedRow,
     name: &RowId,
     mapping: &Mapping,
     checked: &FirstPassResult,

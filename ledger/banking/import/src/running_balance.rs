@@ -17,7 +17,7 @@ const EXACT_SEARCH_ROWS_MAX: usize = 10;
 
 /// The fields of a row that the search needs, in minor units.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct PrintedRow {
+pub(crate) struct AmountAndBalance {
     /// The signed amount. Credits to the account are positive.
     pub(crate) amount: i128,
     /// The balance that the source printed after the row.
@@ -26,7 +26,7 @@ pub(crate) struct PrintedRow {
 
 /// How a printed balance compares with the previous balance plus the row's amount.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum BalanceMatch {
+pub(crate) enum RunningBalanceMatch {
     /// They match exactly.
     Agrees,
     /// They differ by no more than the source's own rounding.
@@ -36,27 +36,31 @@ pub(crate) enum BalanceMatch {
 }
 
 /// Classifies a difference relative to the source's rounding.
-pub(crate) fn classify_difference(difference: i128, rounding: i128) -> BalanceMatch {
+pub(crate) fn classify_difference(difference: i128, rounding: i128) -> RunningBalanceMatch {
     match difference.unsigned_abs() {
-        0 => BalanceMatch::Agrees,
-        size if size <= rounding.unsigned_abs() => BalanceMatch::Rounded,
-        _ => BalanceMatch::Breaks,
+        0 => RunningBalanceMatch::Agrees,
+        size if size <= rounding.unsigned_abs() => RunningBalanceMatch::Rounded,
+        _ => RunningBalanceMatch::Breaks,
     }
 }
 
 /// The number of breaks and rounding differences of an order. Lower is better, and breaks take precedence.
 type MismatchCounts = (u32, u32);
 
-fn count_mismatches(balance_before: i128, row: PrintedRow, rounding: i128) -> MismatchCounts {
+fn count_mismatches(balance_before: i128, row: AmountAndBalance, rounding: i128) -> MismatchCounts {
     match classify_difference(balance_before + row.amount - row.balance, rounding) {
-        BalanceMatch::Agrees => (0, 0),
-        BalanceMatch::Rounded => (0, 1),
-        BalanceMatch::Breaks => (1, 0),
+        RunningBalanceMatch::Agrees => (0, 0),
+        RunningBalanceMatch::Rounded => (0, 1),
+        RunningBalanceMatch::Breaks => (1, 0),
     }
 }
 
 /// Returns the best order of `rows` as indices. `balance_before` is the balance before the first row.
-pub(crate) fn running_order(balance_before: i128, rows: &[PrintedRow], rounding: i128) -> Vec<usize> {
+pub(crate) fn order_by_running_balance(
+    balance_before: i128,
+    rows: &[AmountAndBalance],
+    rounding: i128,
+) -> Vec<usize> {
     if matches_in_file_order(balance_before, rows) {
         return (0..rows.len()).collect();
     }
@@ -68,7 +72,7 @@ pub(crate) fn running_order(balance_before: i128, rows: &[PrintedRow], rounding:
 }
 
 /// Returns whether the balances already match exactly in the file's order.
-fn matches_in_file_order(mut balance_before: i128, rows: &[PrintedRow]) -> bool {
+fn matches_in_file_order(mut balance_before: i128, rows: &[AmountAndBalance]) -> bool {
     for row in rows {
         if balance_before + row.amount != row.balance {
             return false;
@@ -79,7 +83,7 @@ fn matches_in_file_order(mut balance_before: i128, rows: &[PrintedRow]) -> bool 
 }
 
 /// Finds the optimal order by dynamic programming over the subsets of remaining rows.
-fn optimal_order(balance_before: i128, rows: &[PrintedRow], rounding: i128) -> Vec<usize> {
+fn optimal_order(balance_before: i128, rows: &[AmountAndBalance], rounding: i128) -> Vec<usize> {
     let count = rows.len();
     let sets = 1_usize << count;
     // `best[set * (count + 1) + last]` is the cost of placing the rows of `set` after row `last`, where
@@ -115,7 +119,7 @@ fn optimal_order(balance_before: i128, rows: &[PrintedRow], rounding: i128) -> V
 
 /// Greedily picks the row whose implied previous balance is closest to the running balance. Ties go to the
 /// earlier row.
-fn greedy_order(balance_before: i128, rows: &[PrintedRow]) -> Vec<usize> {
+fn greedy_order(balance_before: i128, rows: &[AmountAndBalance]) -> Vec<usize> {
     let mut remaining: BTreeSet<(i128, usize)> =
         rows.iter().enumerate().map(|(index, row)| (row.balance - row.amount, index)).collect();
     let mut order = Vec::with_capacity(rows.len());
@@ -145,60 +149,63 @@ fn greedy_order(balance_before: i128, rows: &[PrintedRow]) -> Vec<usize> {
 mod tests {
     use super::*;
 
-    fn sample_rows(pairs: &[(i128, i128)]) -> Vec<PrintedRow> {
-        pairs.iter().map(|(amount, balance)| PrintedRow { amount: *amount, balance: *balance }).collect()
+    fn sample_rows(pairs: &[(i128, i128)]) -> Vec<AmountAndBalance> {
+        pairs
+            .iter()
+            .map(|(amount, balance)| AmountAndBalance { amount: *amount, balance: *balance })
+            .collect()
     }
 
     #[test]
     fn shuffled_day_is_reordered() {
         let day = sample_rows(&[(-30, 100), (50, 130), (30, 80), (10, 110)]);
         // 50 +30 = 80, +50 = 130, -30 = 100, +10 = 110
-        assert_eq!(running_order(50, &day, 0), [2, 1, 0, 3]);
+        assert_eq!(order_by_running_balance(50, &day, 0), [2, 1, 0, 3]);
         assert_eq!(greedy_order(50, &day), [2, 1, 0, 3]);
     }
 
     #[test]
     fn file_order_breaks_ties() {
         let day = sample_rows(&[(5, 5), (-5, 0), (5, 5), (-5, 0)]);
-        assert_eq!(running_order(0, &day, 0), [0, 1, 2, 3]);
+        assert_eq!(order_by_running_balance(0, &day, 0), [0, 1, 2, 3]);
         let swapped = sample_rows(&[(-5, 0), (5, 5), (-5, 0), (5, 5)]);
-        assert_eq!(running_order(0, &swapped, 0), [1, 0, 3, 2]);
+        assert_eq!(order_by_running_balance(0, &swapped, 0), [1, 0, 3, 2]);
     }
 
     #[test]
-    fn fewest_breaks_come_before_fewest_roundings() {
+    fn order_minimizes_mismatches_before_rounding_differences() {
         // Row 1 first gives one rounding difference and then a match; row 0 first gives one break.
         let day = sample_rows(&[(10, 109), (90, 99)]);
-        assert_eq!(running_order(10, &day, 1), [1, 0]);
-        assert_eq!(classify_difference(1, 1), BalanceMatch::Rounded);
-        assert_eq!(classify_difference(-2, 1), BalanceMatch::Breaks);
-        assert_eq!(classify_difference(0, 0), BalanceMatch::Agrees);
+        assert_eq!(order_by_running_balance(10, &day, 1), [1, 0]);
+        assert_eq!(classify_difference(1, 1), RunningBalanceMatch::Rounded);
+        assert_eq!(classify_difference(-2, 1), RunningBalanceMatch::Breaks);
+        assert_eq!(classify_difference(0, 0), RunningBalanceMatch::Agrees);
     }
 
     #[test]
-    fn large_days_are_ordered_too() {
+    fn day_with_many_rows_is_ordered_by_running_balance() {
         let mut balance = 1_000;
         let mut day = Vec::new();
         for step in 1..200_i128 {
             balance += step * step;
-            day.push(PrintedRow { amount: step * step, balance });
+            day.push(AmountAndBalance { amount: step * step, balance });
         }
         day.reverse();
         let expected: Vec<usize> = (0..day.len()).rev().collect();
-        assert_eq!(running_order(1_000, &day, 0), expected);
+        assert_eq!(order_by_running_balance(1_000, &day, 0), expected);
     }
 
     #[test]
-    fn small_days_match_brute_force() {
+    fn order_of_few_rows_matches_brute_force() {
         let mut seed = 7_u64;
         let mut random = |below: u64| {
             seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             i128::from((seed >> 33) % below)
         };
         for _ in 0..300 {
-            let day: Vec<PrintedRow> =
-                (0..5).map(|_| PrintedRow { amount: random(7) - 3, balance: random(9) }).collect();
-            let order = running_order(2, &day, 1);
+            let day: Vec<AmountAndBalance> =
+                (0..5).map(|_| AmountAndBalance { amount: random(7) - 3, balance: random(9) }).collect();
+            let order = order_by_running_balance(2, &day, 1);
             let mut min_cost = (u32::MAX, u32::MAX);
             for_each_permutation(&mut (0..5).collect(), 0, &mut |permutation| {
                 min_cost = min_cost.min(total_cost(2, &day, permutation));
@@ -207,7 +214,7 @@ mod tests {
         }
     }
 
-    fn total_cost(mut balance_before: i128, day: &[PrintedRow], order: &[usize]) -> MismatchCounts {
+    fn total_cost(mut balance_before: i128, day: &[AmountAndBalance], order: &[usize]) -> MismatchCounts {
         let mut sum = (0, 0);
         for index in order {
             let step = count_mismatches(balance_before, day[*index], 1);

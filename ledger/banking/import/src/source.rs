@@ -13,8 +13,8 @@ use crate::key::{KeyFormat, derive_legacy_keys};
 use crate::mapping::{AccountNaming, ImportedKind, Mapping};
 use crate::row::{DirectionIndicator, ImportRow};
 use crate::row_error::{CellError, CellLocation, RowError, table_error_message};
-use crate::summary_rows::{SummaryKind, summary_kind};
-use fen_payments::values::lenient_iban;
+use crate::summary_rows::{SummaryRowKind, summary_kind};
+use fen_payments::values::lenient_iban_account_id;
 use fen_tabular::{
     AmountFormat, HeaderRow, IntegerFormat, SeparatorDetector, Separators, TableConfig, TableError,
     TableReader, TableRow, canonical_name, is_scientific_notation, is_total_label, normalize_preserving_case,
@@ -29,7 +29,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use uuid::Uuid;
 
 /// A row dated more than this many days in the future is assumed to have a mistyped year.
-const DAYS_AHEAD_MAX: u64 = 366;
+const ROW_DATE_DAYS_AHEAD_MAX: u64 = 366;
 
 /// A row that cannot be parsed with the mapping.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -47,7 +47,7 @@ pub(crate) struct BadRow {
 pub(crate) struct ParsedRow {
     pub(crate) entry: ImportRow,
     /// The row's summary kind and full text, if it may be a summary line instead of a payment.
-    pub(crate) summary: Option<(SummaryKind, String)>,
+    pub(crate) summary: Option<(SummaryRowKind, String)>,
 }
 
 /// A reader of one file's rows.
@@ -122,7 +122,7 @@ impl<'m> SourceFile<'m> {
             ledgers: ledgers
                 .map(|(name, number)| (AcceptedValues::new(std::slice::from_ref(name)), *number))
                 .collect(),
-            last_day: u32::try_from(today + DAYS_AHEAD_MAX).unwrap_or(u32::MAX),
+            last_day: u32::try_from(today + ROW_DATE_DAYS_AHEAD_MAX).unwrap_or(u32::MAX),
             currency: currency_column(table.header()).zip(specified),
         };
         Ok(Self { table, parser, rows, skipped: 0, foreign_currency_row: None, pending: None })
@@ -239,7 +239,7 @@ impl RowParser<'_> {
         };
         let form = AmountFormat { currency: Currency::from_number(ledger).map(Currency::code), ..self.form };
         let (amount, side) = self.parse_amount_and_side(row, &form)?;
-        self.check_key(row)?;
+        self.reject_truncated_key(row)?;
         let parse_row = ImportRow {
             number,
             line: row.line(),
@@ -251,7 +251,7 @@ impl RowParser<'_> {
             fee: self.parse_optional_amount(row, self.column_indices.fee, &form)?.unwrap_or_default(),
             balance: self.parse_optional_amount(row, self.column_indices.balance, &form)?,
             contra: u32::try_from(contra).map_err(|_| RowError::TooManyContraRules)?,
-            code: self.resolve_code(row)?,
+            code: self.resolve_record_code(row)?,
             user_data: (
                 self.parse_user_data(row, 0)?,
                 self.parse_user_data(row, 1)?,
@@ -266,7 +266,7 @@ impl RowParser<'_> {
     }
 
     /// Rejects a row if a spreadsheet has truncated a value in one of its key columns.
-    fn check_key(&self, row: TableRow<'_>) -> Result<(), RowError> {
+    fn reject_truncated_key(&self, row: TableRow<'_>) -> Result<(), RowError> {
         let is_text_column =
             |column: &&usize| **column != self.key.date.0 && !self.key.amounts.contains(column);
         match self
@@ -336,7 +336,7 @@ impl RowParser<'_> {
             return Ok(self.mapping.ledger.number.unwrap_or_default());
         };
         let cell = row.cell(index);
-        let value = CellValue::for_matching(cell, self.ledgers.iter().map(|(values, _)| values));
+        let value = CellValue::normalized_for_matching(cell, self.ledgers.iter().map(|(values, _)| values));
         let found = self.ledgers.iter().find(|(values, _)| values.contains(&value));
         found
             .map(|(_, number)| *number)
@@ -364,7 +364,7 @@ impl RowParser<'_> {
             (None | Some(AccountNaming::Derived), _) => {
                 let derived = |name: &str| derive_account_id(self.namespace, name);
                 // An IBAN maps to the same account in payment files and everywhere else.
-                let iban = lenient_iban(name);
+                let iban = lenient_iban_account_id(name);
                 let current_id = iban.unwrap_or_else(|| derived(&normalize_preserving_case(name)));
                 let spellings = derive_legacy_keys(name)
                     .into_iter()
@@ -379,7 +379,7 @@ impl RowParser<'_> {
         }
     }
 
-    fn resolve_code(&self, row: TableRow<'_>) -> Result<u16, RowError> {
+    fn resolve_record_code(&self, row: TableRow<'_>) -> Result<u16, RowError> {
         match (self.column_indices.code.first_match(row), self.mapping.records) {
             (Some(rule), ImportedKind::Transfers | ImportedKind::Accounts) => {
                 Ok(self.mapping.code[rule].number)
@@ -417,7 +417,7 @@ impl RowParser<'_> {
             Some(AmountColumns::BySign(column, sign)) => {
                 let amount = self.parse_amount(row, *column, form)?;
                 let cell = row.cell(*sign);
-                let value = CellValue::for_matching(cell, [&self.credit, &self.debit].into_iter());
+                let value = CellValue::normalized_for_matching(cell, [&self.credit, &self.debit].into_iter());
                 match (self.credit.contains(&value), self.debit.contains(&value)) {
                     (true, _) => Ok((amount, DirectionIndicator::Credit)),
                     (false, true) => Ok((amount, DirectionIndicator::Debit)),
@@ -506,8 +506,9 @@ fn key_format(mapping: &Mapping, signs: Option<Separators>, column_indices: &Col
 /// Returns the number format of the mapping's amounts. `signs` are the separators detected in the file.
 pub(crate) fn amount_format(mapping: &Mapping, signs: Option<Separators>) -> AmountFormat {
     let Some(amount) = &mapping.amount else { return AmountFormat::with_decimals(0) };
-    let decimal = specified_decimal(mapping).or(signs.map(|signs| signs.decimal));
-    let detected = signs.map(|signs| signs.thousands).filter(|_| specified_decimal(mapping).is_none());
+    let decimal = configured_decimal_separator(mapping).or(signs.map(|signs| signs.decimal));
+    let detected =
+        signs.map(|signs| signs.thousands).filter(|_| configured_decimal_separator(mapping).is_none());
     AmountFormat {
         decimal,
         thousands: amount.thousands.or(detected),
@@ -518,7 +519,7 @@ pub(crate) fn amount_format(mapping: &Mapping, signs: Option<Separators>) -> Amo
 
 /// Returns the decimal separator that the mapping specifies, or implies by specifying the other one for
 /// thousands.
-pub(crate) fn specified_decimal(mapping: &Mapping) -> Option<char> {
+pub(crate) fn configured_decimal_separator(mapping: &Mapping) -> Option<char> {
     let amount = mapping.amount.as_ref()?;
     amount.decimal.or(match amount.thousands {
         Some('.') => Some(','),

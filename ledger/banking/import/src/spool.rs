@@ -3,7 +3,7 @@
 //! Rows are collected into runs. Each run is sorted and, if there are several, written to a file next to the
 //! ledger; the runs are then merged. The rows can be iterated repeatedly and cannot change in between.
 //!
-//! **Limits.** Memory holds [`ROWS_PER_RUN`] rows plus the rows of one day. A run file takes about 150 bytes
+//! **Limits.** Memory holds [`ROWS_PER_SORTED_RUN`] rows plus the rows of one day. A run file takes about 150 bytes
 //! per row.
 
 use crate::error::ImportError;
@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
 /// The number of rows per run, about 40 MB.
-const ROWS_PER_RUN: usize = 1 << 17;
+const ROWS_PER_SORTED_RUN: usize = 1 << 17;
 
 /// The size of an entry's fixed fields in a run file, before its key.
 const FIXED_FIELDS_BYTES: usize = 16 * 7 + 12;
@@ -35,7 +35,13 @@ impl RowSpool {
     /// Creates an empty spool that writes any temporary files to the given directory.
     pub(crate) fn new(parent_dir: Option<&Path>) -> Self {
         let parent_dir = parent_dir.map_or_else(std::env::temp_dir, Path::to_path_buf);
-        Self { run: Vec::new(), run_rows: ROWS_PER_RUN, parent_dir, directory: None, files: Vec::new() }
+        Self {
+            run: Vec::new(),
+            run_rows: ROWS_PER_SORTED_RUN,
+            parent_dir,
+            directory: None,
+            files: Vec::new(),
+        }
     }
 
     /// Adds a row.
@@ -44,7 +50,7 @@ impl RowSpool {
         if self.run.len() < self.run_rows {
             return Ok(());
         }
-        self.write_run().map_err(|error| self.temporary_file_error(&error))
+        self.write_sorted_run().map_err(|error| self.temporary_file_error(&error))
     }
 
     /// Finishes the input and sorts the last run.
@@ -53,7 +59,7 @@ impl RowSpool {
         if self.files.is_empty() {
             return Ok(());
         }
-        self.write_run().map_err(|error| self.temporary_file_error(&error))
+        self.write_sorted_run().map_err(|error| self.temporary_file_error(&error))
     }
 
     fn temporary_file_error(&self, error: &io::Error) -> ImportError {
@@ -64,7 +70,7 @@ impl RowSpool {
         .with_help("free disk space there; nothing was posted")
     }
 
-    fn write_run(&mut self) -> io::Result<()> {
+    fn write_sorted_run(&mut self) -> io::Result<()> {
         if self.directory.is_none() {
             self.directory = Some(TempDir::with_prefix_in("sorting-", &self.parent_dir)?);
         }
@@ -104,31 +110,31 @@ fn sort_key(entry: &ImportRow) -> (u32, u64) {
 pub(crate) struct SpooledRows<'s> {
     memory: std::slice::Iter<'s, ImportRow>,
     runs: Vec<BufReader<File>>,
-    next: BinaryHeap<Reverse<RunHead>>,
+    next: BinaryHeap<Reverse<SortedRunHead>>,
     spool: &'s RowSpool,
 }
 
 /// The first unconsumed row of a run.
-struct RunHead {
+struct SortedRunHead {
     entry: ImportRow,
     run: usize,
 }
 
-impl PartialEq for RunHead {
+impl PartialEq for SortedRunHead {
     fn eq(&self, other: &Self) -> bool {
         sort_key(&self.entry) == sort_key(&other.entry)
     }
 }
 
-impl Eq for RunHead {}
+impl Eq for SortedRunHead {}
 
-impl PartialOrd for RunHead {
+impl PartialOrd for SortedRunHead {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for RunHead {
+impl Ord for SortedRunHead {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         sort_key(&self.entry).cmp(&sort_key(&other.entry))
     }
@@ -147,7 +153,7 @@ impl SpooledRows<'_> {
 
     fn refill_from_run(&mut self, run: usize) -> Result<(), ImportError> {
         let entry = read(&mut self.runs[run]).map_err(|error| self.spool.temporary_file_error(&error))?;
-        self.next.extend(entry.map(|entry| Reverse(RunHead { entry, run })));
+        self.next.extend(entry.map(|entry| Reverse(SortedRunHead { entry, run })));
         Ok(())
     }
 }

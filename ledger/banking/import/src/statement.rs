@@ -8,7 +8,7 @@ use crate::error::ImportError;
 use crate::key::KEY_SEPARATOR;
 use crate::mapping::{Mapping, read_mapping};
 use crate::progress::ImportProgress;
-use fen_accounting::bank_statement::{BankEntry, BankStatement};
+use fen_accounting::bank_statement::{BankStatement, BankStatementEntry};
 use fen_terms::{Currency, Day};
 use std::path::Path;
 
@@ -22,8 +22,8 @@ pub fn read_statements(
     let mapping = Mapping::read(map, &text)?;
     let rule = BalanceRule::from_mapping(&mapping)?;
     let checked = check_files(&[file.to_owned()], &mapping, &text, None, progress)?;
-    rule.check_for_misread_rows(&mapping, &checked)?;
-    let empty_statement = |account: &super::accounts::NamedAccount| BankStatement {
+    rule.check_mapping_against_balances(&mapping, &checked)?;
+    let empty_statement = |account: &super::accounts::SourceFileAccount| BankStatement {
         account: account.name.to_string(),
         currency: Currency::from_number(account.ledger),
         ..BankStatement::default()
@@ -36,11 +36,11 @@ pub fn read_statements(
         if day.is_empty() {
             break;
         }
-        for checked_row in balance_checker.check_day(day) {
+        for checked_row in balance_checker.check_day_balances(day) {
             let row = &checked_row.row;
             let Some(statement) = statements.get_mut(row.account as usize) else { continue };
             let booked_on = i32::try_from(row.day).ok().and_then(Day::from_number).unwrap_or(Day::MAX);
-            statement.entries.push(BankEntry {
+            statement.entries.push(BankStatementEntry {
                 booked_on,
                 amount: row.amount,
                 references: row.key.raw_text().split(KEY_SEPARATOR).map(str::to_owned).collect(),

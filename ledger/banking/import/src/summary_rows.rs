@@ -11,14 +11,14 @@ use fen_tabular::is_total_label;
 
 /// Maximum number of candidate rows held back until the whole file is read. Any further ones are treated as
 /// ordinary rows.
-const CANDIDATES_MAX: usize = 10_000;
+const DEFERRED_SUMMARY_ROWS_MAX: usize = 10_000;
 
 /// Maximum length of a total's label.
 const TOTAL_LABEL_BYTES_MAX: usize = 12;
 
 /// The kind of a summary row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum SummaryKind {
+pub(crate) enum SummaryRowKind {
     /// The account's balance before the rows.
     Opening,
     /// The account's balance after the rows.
@@ -109,7 +109,7 @@ const CLOSING_LABELS: [&str; 35] = [
 ];
 
 /// Returns the summary kind that a cell's label indicates, if any.
-pub(crate) fn summary_kind(cell: &str) -> Option<SummaryKind> {
+pub(crate) fn summary_kind(cell: &str) -> Option<SummaryRowKind> {
     let cell = cell.trim_end_matches([':', '：', ' ']);
     // Fast path: this runs for every cell, and most return here.
     if !(3..=40).contains(&cell.len()) || !cell.starts_with(char::is_alphabetic) {
@@ -117,26 +117,26 @@ pub(crate) fn summary_kind(cell: &str) -> Option<SummaryKind> {
     }
     let is_in = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(cell));
     if is_in(&OPENING_LABELS) {
-        return Some(SummaryKind::Opening);
+        return Some(SummaryRowKind::Opening);
     }
     if is_in(&CLOSING_LABELS) {
-        return Some(SummaryKind::Closing);
+        return Some(SummaryRowKind::Closing);
     }
-    (cell.len() <= TOTAL_LABEL_BYTES_MAX && is_total_label(cell)).then_some(SummaryKind::Total)
+    (cell.len() <= TOTAL_LABEL_BYTES_MAX && is_total_label(cell)).then_some(SummaryRowKind::Total)
 }
 
 /// The totals of a file's rows, and the candidate summary rows.
 #[derive(Default)]
-pub(crate) struct SummaryDetector {
-    rows: Vec<(SummaryKind, ImportRow, String)>,
+pub(crate) struct SummaryRowDetector {
+    rows: Vec<(SummaryRowKind, ImportRow, String)>,
     count: u64,
     credits: i128,
     debits: i128,
 }
 
-impl SummaryDetector {
+impl SummaryRowDetector {
     /// Adds an ordinary row to the totals.
-    pub(crate) fn record_debit_sign(&mut self, entry: &ImportRow) {
+    pub(crate) fn add_to_totals(&mut self, entry: &ImportRow) {
         self.count += 1;
         let is_debit = entry.side == DirectionIndicator::Debit || entry.amount < 0;
         let sum = if is_debit { &mut self.debits } else { &mut self.credits };
@@ -144,13 +144,13 @@ impl SummaryDetector {
     }
 
     /// Holds back a candidate row, or returns it if there are too many.
-    pub(crate) fn hold_back(
+    pub(crate) fn defer_possible_summary_row(
         &mut self,
-        kind: SummaryKind,
+        kind: SummaryRowKind,
         entry: ImportRow,
         text: String,
     ) -> Option<ImportRow> {
-        if self.rows.len() >= CANDIDATES_MAX {
+        if self.rows.len() >= DEFERRED_SUMMARY_ROWS_MAX {
             return Some(entry);
         }
         self.rows.push((kind, entry, text));
@@ -160,12 +160,12 @@ impl SummaryDetector {
     /// Classifies the candidates at the end of the file. Returns the rows that are real transactions, and the
     /// skipped rows with their accounts.
     pub(crate) fn finish(self) -> (Vec<ImportRow>, Vec<(u32, SkippedLine)>) {
-        let has_closing = self.rows.iter().any(|(kind, ..)| *kind == SummaryKind::Closing);
+        let has_closing = self.rows.iter().any(|(kind, ..)| *kind == SummaryRowKind::Closing);
         let sums = [self.credits, self.debits, (self.credits - self.debits).abs()];
-        let is_summary = |kind: SummaryKind, entry: &ImportRow| match kind {
-            SummaryKind::Opening | SummaryKind::Closing => has_closing && self.count > 0,
+        let is_summary = |kind: SummaryRowKind, entry: &ImportRow| match kind {
+            SummaryRowKind::Opening | SummaryRowKind::Closing => has_closing && self.count > 0,
             // A single payment trivially equals the sum.
-            SummaryKind::Total => {
+            SummaryRowKind::Total => {
                 self.count > 1 && entry.amount != 0 && sums.contains(&entry.amount.saturating_abs())
             }
         };
@@ -205,13 +205,16 @@ mod tests {
 
     /// Returns the lines that are skipped among rows given as label and amount.
     fn skipped_lines(rows: &[(&str, i128)]) -> Vec<u64> {
-        let mut sums = SummaryDetector::default();
+        let mut sums = SummaryRowDetector::default();
         for ((name, amount), line) in rows.iter().zip(1..) {
             match summary_kind(name) {
                 Some(kind) => {
-                    assert_eq!(sums.hold_back(kind, sample_row(line, *amount), String::new()), None);
+                    assert_eq!(
+                        sums.defer_possible_summary_row(kind, sample_row(line, *amount), String::new()),
+                        None
+                    );
                 }
-                None => sums.record_debit_sign(&sample_row(line, *amount)),
+                None => sums.add_to_totals(&sample_row(line, *amount)),
             }
         }
         sums.finish().1.iter().map(|(_, row)| row.line).collect()

@@ -3,9 +3,9 @@
 //! A local ledger and a cluster behave identically: an existing row returns `exists` with its stored
 //! timestamp.
 
-use crate::date::date_text;
+use crate::date::format_day_number;
 use crate::error::ImportError;
-use crate::timestamps::BookedUntil;
+use crate::timestamps::LatestTimestamps;
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::{LimitChange, Timestamp};
@@ -26,7 +26,7 @@ impl Deref for ImportTarget {
 
 impl ImportTarget {
     /// Returns the ledger's latest timestamps, before which nothing can be booked.
-    pub(crate) fn booked_until(&self) -> Result<BookedUntil, ImportError> {
+    pub(crate) fn latest_timestamps(&self) -> Result<LatestTimestamps, ImportError> {
         let direction = Direction::NewestFirst;
         let accounts = AccountSearch { direction, limit: 1, ..AccountSearch::default() };
         let transfers = TransferSearch { direction, limit: 1, ..TransferSearch::default() };
@@ -38,7 +38,7 @@ impl ImportTarget {
             .flatten()
             .map_or(Timestamp::ZERO, |day_start| Timestamp::new(day_start.get().saturating_sub(1)));
         let last = found.transfers.first().map_or(Timestamp::ZERO, |transfer| transfer.timestamp);
-        Ok(BookedUntil {
+        Ok(LatestTimestamps {
             accounts: accounts.first().map_or(Timestamp::ZERO, |account| account.timestamp),
             transfers: last.max(before),
             only_now: day_start == Some(None),
@@ -48,7 +48,7 @@ impl ImportTarget {
     /// Returns the business date, such as `2026-03-02`, or `None` before the first loan event or day-end.
     pub(crate) fn business_date(&self) -> Result<Option<String>, ImportError> {
         let date = self.day_end_status()?.business_date;
-        Ok(date.and_then(|date| u32::try_from(date.get()).ok()).map(date_text))
+        Ok(date.and_then(|date| u32::try_from(date.get()).ok()).map(format_day_number))
     }
 
     /// Changes account limits and returns the statuses.
@@ -61,7 +61,7 @@ impl ImportTarget {
     }
 
     /// Executes a deposit or account agreement command and returns the statuses.
-    pub(crate) fn execute_agreements(
+    pub(crate) fn submit_agreement_command(
         &self,
         command: &AgreementCommand,
     ) -> Result<Vec<&'static str>, ImportError> {

@@ -12,7 +12,7 @@ const NANOSECONDS_PER_DAY: u64 = 86_400 * NANOSECONDS_PER_SECOND;
 
 /// The latest timestamps already in the ledger.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct BookedUntil {
+pub(crate) struct LatestTimestamps {
     /// The timestamp of the newest account.
     pub(crate) accounts: Timestamp,
     /// The timestamp of the newest transfer, or the last timestamp of the closed business dates.
@@ -29,12 +29,12 @@ pub(crate) struct TimestampGenerator {
     day: u32,
     accounts: u64,
     transfers: u64,
-    pub(crate) until: BookedUntil,
+    pub(crate) until: LatestTimestamps,
 }
 
 impl TimestampGenerator {
     /// Creates a generator for a ledger with the given latest timestamps.
-    pub(crate) fn new(until: BookedUntil) -> Self {
+    pub(crate) fn new(until: LatestTimestamps) -> Self {
         Self { day: 0, accounts: 0, transfers: 0, until }
     }
 
@@ -56,7 +56,7 @@ impl TimestampGenerator {
     }
 
     /// Returns the timestamp of the day's next row, based on the file alone.
-    pub(crate) fn next_transfer(&mut self) -> Timestamp {
+    pub(crate) fn next_transfer_timestamp(&mut self) -> Timestamp {
         self.transfers += 1;
         Timestamp::new(self.day_start_ns() + NANOSECONDS_PER_SECOND + self.transfers - 1)
     }
@@ -74,7 +74,7 @@ fn days_since_epoch(timestamp: Timestamp) -> u64 {
 
 /// The user data field that stores a row's original day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum DayField {
+pub(crate) enum OriginalDateField {
     /// `user_data_32`
     Short,
     /// `user_data_64`
@@ -85,9 +85,9 @@ pub(crate) enum DayField {
     None,
 }
 
-impl DayField {
+impl OriginalDateField {
     /// Returns the smallest field that a mapping leaves free.
-    pub(crate) fn smallest_unused(rule: &UserDataRule) -> Self {
+    pub(crate) fn smallest_unused_field(rule: &UserDataRule) -> Self {
         match (&rule.short, &rule.long, &rule.wide) {
             (None, _, _) => Self::Short,
             (Some(_), None, _) => Self::Long,
@@ -97,7 +97,7 @@ impl DayField {
     }
 
     /// Returns the transfer with `day` stored in the field. Zero clears it.
-    pub(crate) fn with_day(self, transfer: Transfer, day: u32) -> Transfer {
+    pub(crate) fn store_original_date(self, transfer: Transfer, day: u32) -> Transfer {
         match self {
             Self::Short => Transfer { user_data_32: day, ..transfer },
             Self::Long => Transfer { user_data_64: u64::from(day), ..transfer },
@@ -131,20 +131,23 @@ mod tests {
     fn original_day_is_preserved_when_posted_late() {
         let booked =
             Transfer { timestamp: Timestamp::new(20 * NANOSECONDS_PER_DAY + 5), ..Transfer::default() };
-        for field in [DayField::Short, DayField::Long, DayField::Wide] {
+        for field in [OriginalDateField::Short, OriginalDateField::Long, OriginalDateField::Wide] {
             assert!(field.belongs_to_day(&booked, 20));
-            let late = field.with_day(booked, 7);
+            let late = field.store_original_date(booked, 7);
             assert!(field.belongs_to_day(&late, 7) && !field.belongs_to_day(&late, 20));
-            assert_eq!(field.with_day(late, 0), booked);
+            assert_eq!(field.store_original_date(late, 0), booked);
         }
     }
 
     #[test]
     fn timestamps_derive_from_day_and_position() {
-        let mut timestamps = TimestampGenerator::new(BookedUntil::default());
+        let mut timestamps = TimestampGenerator::new(LatestTimestamps::default());
         timestamps.set_day(2);
         assert_eq!(timestamps.next_account_timestamp().get(), 2 * NANOSECONDS_PER_DAY);
-        assert_eq!(timestamps.next_transfer().get(), 2 * NANOSECONDS_PER_DAY + NANOSECONDS_PER_SECOND);
+        assert_eq!(
+            timestamps.next_transfer_timestamp().get(),
+            2 * NANOSECONDS_PER_DAY + NANOSECONDS_PER_SECOND
+        );
         timestamps.set_day(2);
         assert_eq!(timestamps.next_account_timestamp().get(), 2 * NANOSECONDS_PER_DAY + 1);
         timestamps.set_day(3);

@@ -57,14 +57,14 @@ impl DateShiftReason {
 
 /// The arrival of a file after the cut-off time or on a non-business day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct LateArrival {
+pub struct LateSubmission {
     /// The business date on which the file arrived.
     pub(crate) received_on: Day,
     /// The first day on which items other than instant transfers are executed.
     pub(crate) executes_from: Day,
 }
 
-impl LateArrival {
+impl LateSubmission {
     /// Returns the arrival of a submitted file, unless all its due items can be executed at once.
     pub(crate) fn from_submission(rules: &PaymentFileRules, submission: &Submission<'_>) -> Option<Self> {
         let executes_from = rules.earliest_business_day(submission.today, submission.now);
@@ -98,7 +98,7 @@ impl FileInspection {
     }
 
     /// Returns the groups of items that are not booked on their requested date.
-    pub fn moved_items(
+    pub fn rescheduled_items(
         &self,
         rules: &PaymentFileRules,
         submission: &Submission<'_>,
@@ -107,7 +107,7 @@ impl FileInspection {
         let earliest =
             self.starts_on.unwrap_or_else(|| rules.earliest_business_day(submission.today, submission.now));
         let holidays = rules.holiday_calendar().unwrap_or_default();
-        let mut moved_items = Vec::new();
+        let mut rescheduled_items = Vec::new();
         for (&requested_on, &[transfers, loans]) in &self.checked.days {
             let rolled = holidays.rolled(requested_on);
             let booked_on = rolled.max(earliest);
@@ -132,11 +132,11 @@ impl FileInspection {
             for (items, booked_on, reason) in groups {
                 if booked_on != requested_on && items > 0 {
                     let booked_on = (!is_rejected).then_some(booked_on);
-                    moved_items.push(RescheduledItems { requested_on, booked_on, items, reason });
+                    rescheduled_items.push(RescheduledItems { requested_on, booked_on, items, reason });
                 }
             }
         }
-        moved_items
+        rescheduled_items
     }
 }
 

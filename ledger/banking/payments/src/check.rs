@@ -9,7 +9,7 @@ use crate::item::{
     AMOUNT_DUE_SENTINEL, ControlSum, FileElement, FileHeader, ItemOperation, ItemSource, PaymentBlock,
     PaymentFileFormat, PaymentItem,
 };
-use crate::item_hash::{full_hash, hash_id};
+use crate::item_hash::{hash_all_item_ids, hash_id};
 use crate::reason::{FileError, ItemError, Reason};
 use crate::values::{currency_code, format_money};
 use fen_book::payment_files::Acceptance;
@@ -23,7 +23,7 @@ pub const LISTED_ERRORS_MAX: usize = 20;
 
 /// The maximum number of distinct days that are counted. Further days affect only the file's first and last
 /// day.
-const COUNTED_DAYS_MAX: usize = 4_096;
+const DISTINCT_ITEM_DATES_MAX: usize = 4_096;
 
 /// The maximum number of items in a file. Result files store 32 bytes for each item position.
 pub const FILE_ITEMS_MAX: u64 = 1 << 30;
@@ -95,7 +95,7 @@ pub fn validate_file(
         match record {
             FileElement::Header(head) => validator.head = *head,
             FileElement::Block(block) => {
-                validator.end_block()?;
+                validator.verify_block_totals()?;
                 validator.block = *block;
             }
             FileElement::Item(item) => {
@@ -104,7 +104,7 @@ pub fn validate_file(
             }
         }
     }
-    validator.end_block()?;
+    validator.verify_block_totals()?;
     validator.finish(source.format())
 }
 
@@ -141,10 +141,10 @@ impl FileValidator {
                 .with_help("split the file"));
         }
         if let Some(name) = item.id_in_file() {
-            let full_key_hash = full_hash(name, item, &self.block.id);
+            let full_key_hash = hash_all_item_ids(name, item, &self.block.id);
             let pushed =
                 self.id_hashes.push(hash_id(name)).and_then(|()| self.full_key_hashes.push(full_key_hash));
-            pushed.map_err(|error| sort_error(&error))?;
+            pushed.map_err(|error| external_sort_error(&error))?;
         }
         if let Some(error) = &item.error {
             self.record_item_error(&item.end_to_end_id, (**error).clone());
@@ -173,7 +173,7 @@ impl FileValidator {
             Some(on) => {
                 self.first_on = Some(self.first_on.map_or(on, |first| first.min(on)));
                 self.last_on = self.last_on.max(Some(on));
-                if self.days.len() < COUNTED_DAYS_MAX || self.days.contains_key(&on) {
+                if self.days.len() < DISTINCT_ITEM_DATES_MAX || self.days.contains_key(&on) {
                     self.days.entry(on).or_default()
                         [usize::from(item.operation != ItemOperation::Transfer)] += 1;
                     if item.is_instant {
@@ -193,7 +193,7 @@ impl FileValidator {
         }
     }
 
-    fn end_block(&mut self) -> Result<(), FileError> {
+    fn verify_block_totals(&mut self) -> Result<(), FileError> {
         let location = format!("block '{}'", self.block.id);
         let verified =
             verify_totals(&location, (self.block.items, self.block_items), (self.block.sum, self.block_sum));
@@ -229,13 +229,14 @@ impl FileValidator {
         let verified =
             verify_totals("group header", (self.head.items, self.items), (self.head.sum, self.sum));
         verified.map_err(|error| self.with_likely_cause(error))?;
-        let shared_ids = self.id_hashes.into_duplicate_hashes().map_err(|error| sort_error(&error))?;
+        let shared_ids =
+            self.id_hashes.into_duplicate_hashes().map_err(|error| external_sort_error(&error))?;
         let duplicates = if shared_ids.is_empty() {
             Ok(HashSet::new())
         } else {
             self.full_key_hashes.into_duplicate_hashes()
         };
-        let duplicates = duplicates.map_err(|error| sort_error(&error))?;
+        let duplicates = duplicates.map_err(|error| external_sort_error(&error))?;
         let ledger = self.ledger.unwrap_or(0);
         Ok(CheckedFile {
             head: self.head,
@@ -261,7 +262,7 @@ impl FileValidator {
 }
 
 /// Converts an error from sorting the ids of a large file on disk.
-fn sort_error(error: &io::Error) -> FileError {
+fn external_sort_error(error: &io::Error) -> FileError {
     FileError::with_reason(Reason::Narrative, "", format!("cannot write to the temporary directory: {error}"))
 }
 

@@ -37,7 +37,7 @@ const ROW_BYTES_MAX: usize = 64 << 10;
 const LOOKAHEAD_ROWS: usize = 1_024;
 
 /// The kind of record to return next.
-enum CsvNext {
+enum NextCsvElement {
     Head,
     Block,
     Rows,
@@ -60,7 +60,7 @@ pub struct CsvFile<'a, R> {
     lookahead: VecDeque<NumberedRow>,
     /// The sum of the rows so far.
     sum: ControlSum,
-    next: CsvNext,
+    next: NextCsvElement,
 }
 
 impl<'a, R: Read> CsvFile<'a, R> {
@@ -92,7 +92,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
             column_hints: ColumnHints::with_date_order(rules.csv.dates),
             lookahead: VecDeque::new(),
             sum: ControlSum::default(),
-            next: CsvNext::Head,
+            next: NextCsvElement::Head,
         };
         file.look_ahead()?;
         Ok(file)
@@ -155,7 +155,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
                 let message = "the row is labelled as a total: give it another id if it is a payment";
                 item.record_error(ItemError::new(Reason::Narrative, message));
             }
-            if !self.is_total(&cells, &item, line)? {
+            if !self.is_total_row(&cells, &item, line)? {
                 self.sum = self.sum.checked_add(item.control_sum()).unwrap_or(self.sum);
                 return Ok(Some(FileElement::Item(item)));
             }
@@ -163,7 +163,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
     }
 
     /// Returns whether a row holds the sum of the preceding rows rather than a payment.
-    fn is_total(
+    fn is_total_row(
         &self,
         cells: &[String; ITEM_FIELDS.len()],
         item: &PaymentItem,
@@ -196,15 +196,15 @@ impl<'a, R: Read> CsvFile<'a, R> {
 impl<R: Read> ItemSource for CsvFile<'_, R> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         match self.next {
-            CsvNext::Head => {
-                self.next = CsvNext::Block;
+            NextCsvElement::Head => {
+                self.next = NextCsvElement::Block;
                 Ok(Some(FileElement::Header(Box::default())))
             }
-            CsvNext::Block => {
-                self.next = CsvNext::Rows;
+            NextCsvElement::Block => {
+                self.next = NextCsvElement::Rows;
                 Ok(Some(FileElement::Block(Box::<PaymentBlock>::default())))
             }
-            CsvNext::Rows => self.read_next_row(),
+            NextCsvElement::Rows => self.read_next_row(),
         }
     }
 

@@ -8,7 +8,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::FileExt as _;
 
 /// The number of hashes in a run (one megabyte). A payment file with fewer items writes no run to disk.
-const HASHES_PER_RUN: usize = 1 << 17;
+const HASHES_PER_SORTED_RUN: usize = 1 << 17;
 
 /// The number of hashes read from a run at a time during the merge.
 const HASHES_PER_READ: usize = 512;
@@ -18,14 +18,14 @@ const HASHES_PER_READ: usize = 512;
 pub(crate) struct DuplicateDetector {
     run: Vec<u64>,
     file: Option<File>,
-    /// The number of runs in the file. Each has [`HASHES_PER_RUN`] hashes.
+    /// The number of runs in the file. Each has [`HASHES_PER_SORTED_RUN`] hashes.
     runs: u64,
 }
 
 impl DuplicateDetector {
     pub(crate) fn push(&mut self, hash: u64) -> io::Result<()> {
         self.run.push(hash);
-        if self.run.len() < HASHES_PER_RUN {
+        if self.run.len() < HASHES_PER_SORTED_RUN {
             return Ok(());
         }
         self.run.sort_unstable();
@@ -75,7 +75,7 @@ struct SortedRun<'a> {
 
 impl<'a> SortedRun<'a> {
     fn from_file(file: &'a File, run: u64) -> Self {
-        let bytes = HASHES_PER_RUN as u64 * 8;
+        let bytes = HASHES_PER_SORTED_RUN as u64 * 8;
         Self { file: Some(file), block: Vec::new(), next: 0, offset: run * bytes, end: (run + 1) * bytes }
     }
 
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn duplicates_are_found_across_runs() {
-        for count in [0, 5, HASHES_PER_RUN as u64, 3 * HASHES_PER_RUN as u64 + 5] {
+        for count in [0, 5, HASHES_PER_SORTED_RUN as u64, 3 * HASHES_PER_SORTED_RUN as u64 + 5] {
             let mut hashes = DuplicateDetector::default();
             // Push each hash once in shuffled order, then repeat a few.
             for number in 0..count {

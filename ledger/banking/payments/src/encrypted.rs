@@ -9,7 +9,7 @@
 //! encrypted once a key is set, and [`encrypt_all`] encrypts the existing ones.
 
 use crate::paced_write::SequentialFileWriter;
-use fen_encryption::chunked::OwnedReader;
+use fen_encryption::chunked::OwnedDecryptingReader;
 use fen_encryption::{EncryptedWriter, FileContent, Keys};
 use serde::Deserialize;
 use std::cell::RefCell;
@@ -27,7 +27,7 @@ const KEY_SETTINGS_FILE: &str = "encryption.toml";
 pub(crate) const UPLOADS_DIR: &str = "uploads";
 
 /// The parts of a payment file's directory that are encrypted.
-const ENCRYPTED_PARTS: [&str; 5] = ["file", "extract", "texts", "texts.index", "payments.index"];
+const ENCRYPTED_FILE_NAMES: [&str; 5] = ["file", "extract", "texts", "texts.index", "payments.index"];
 
 /// The source of the key: a file, or a command that prints it.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
@@ -98,18 +98,18 @@ pub(crate) fn open(path: &Path) -> io::Result<FileContent> {
 }
 
 /// Opens a part of a payment file for sequential reading.
-pub(crate) fn read(path: &Path) -> io::Result<OwnedReader> {
-    open(path).map(OwnedReader::from)
+pub(crate) fn read(path: &Path) -> io::Result<OwnedDecryptingReader> {
+    open(path).map(OwnedDecryptingReader::from)
 }
 
 /// A writer for a new part of a payment file. Clones write to the same part.
 #[derive(Clone)]
-pub(crate) struct PaymentFilePart {
+pub(crate) struct StorePartWriter {
     stream: SequentialFileWriter,
     encryptor: Option<Rc<RefCell<Option<EncryptedWriter<SequentialFileWriter>>>>>,
 }
 
-impl PaymentFilePart {
+impl StorePartWriter {
     /// Creates the part, encrypted if the directory has encryption enabled.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
         let keys = load_keys(root_directory(path), false)?;
@@ -127,7 +127,7 @@ impl PaymentFilePart {
     }
 }
 
-impl Write for PaymentFilePart {
+impl Write for StorePartWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match &self.encryptor {
             None => self.stream.write(bytes),
@@ -192,7 +192,8 @@ pub fn encrypt_all(files: &Path, source: &KeySource) -> io::Result<(u64, u64)> {
     let (mut written, mut total) = (0, 0);
     for directory in fs::read_dir(files)? {
         let directory = directory?.path();
-        let parts = ENCRYPTED_PARTS.iter().map(|name| directory.join(name)).filter(|part| part.is_file());
+        let parts =
+            ENCRYPTED_FILE_NAMES.iter().map(|name| directory.join(name)).filter(|part| part.is_file());
         let mut was_rewritten = false;
         let mut has_parts = false;
         for part in parts {

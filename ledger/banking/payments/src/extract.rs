@@ -20,7 +20,7 @@ const FRAME_BYTES: usize = 64 << 10;
 const FRAME_BYTES_MAX: usize = 1 << 20;
 
 /// A source that writes an extract of the records as it reads them.
-pub(crate) struct ExtractWriter<S, W: Write> {
+pub(crate) struct ParseCacheWriter<S, W: Write> {
     source: S,
     out: W,
     texts: RecordWriter<W>,
@@ -29,10 +29,10 @@ pub(crate) struct ExtractWriter<S, W: Write> {
     write_failed: bool,
 }
 
-impl<S: ItemSource, W: Write> ExtractWriter<S, W> {
+impl<S: ItemSource, W: Write> ParseCacheWriter<S, W> {
     pub(crate) fn new(source: S, mut out: W, texts: W) -> Self {
         let texts = RecordWriter::new(texts);
-        let write_failed = out.write_all(&format::EXTRACT_FORMAT.header()).is_err();
+        let write_failed = out.write_all(&format::PARSE_CACHE_FORMAT.header()).is_err();
         Self { source, out, texts, frame: Vec::with_capacity(FRAME_BYTES * 2), write_failed }
     }
 
@@ -50,7 +50,7 @@ impl<S: ItemSource, W: Write> ExtractWriter<S, W> {
     }
 }
 
-impl<S: ItemSource, W: Write> ItemSource for ExtractWriter<S, W> {
+impl<S: ItemSource, W: Write> ItemSource for ParseCacheWriter<S, W> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         let record = self.source.next_element()?;
         if let Some(record) = &record {
@@ -73,7 +73,7 @@ impl<S: ItemSource, W: Write> ItemSource for ExtractWriter<S, W> {
 }
 
 /// A source that reads an extract and falls back to the original file if the extract is truncated.
-pub(crate) struct ExtractReader<'a, R> {
+pub(crate) struct ParseCacheReader<'a, R> {
     reader: R,
     frame: Vec<u8>,
     /// The offset of the next record in the frame.
@@ -92,7 +92,7 @@ pub(crate) struct ExtractReader<'a, R> {
     clippy::option_option,
     reason = "the outer `None` means an invalid extract, the inner `None` means the end of the records"
 )]
-impl<'a, R: Read> ExtractReader<'a, R> {
+impl<'a, R: Read> ParseCacheReader<'a, R> {
     /// Creates a reader. `open` opens the original file.
     pub(crate) fn new(
         reader: R,
@@ -108,9 +108,10 @@ impl<'a, R: Read> ExtractReader<'a, R> {
         if self.offset == self.frame.len() {
             let mut head = [0; 8];
             self.reader.read_exact(&mut head).ok()?;
-            if !std::mem::replace(&mut self.has_started, true) && format::EXTRACT_FORMAT.has_header(head) {
+            if !std::mem::replace(&mut self.has_started, true) && format::PARSE_CACHE_FORMAT.has_header(head)
+            {
                 self.reader.read_exact(&mut head).ok()?;
-                if !format::EXTRACT_FORMAT.is_current(head) {
+                if !format::PARSE_CACHE_FORMAT.is_current(head) {
                     return None;
                 }
                 self.reader.read_exact(&mut head).ok()?;
@@ -134,7 +135,7 @@ impl<'a, R: Read> ExtractReader<'a, R> {
     }
 
     /// Opens the original file and skips the records that were already read.
-    fn fall_back(&mut self) -> Result<Box<dyn ItemSource + 'a>, FileError> {
+    fn fall_back_to_original_file(&mut self) -> Result<Box<dyn ItemSource + 'a>, FileError> {
         let mut file = (self.open)()?;
         for _ in 0..self.count {
             file.next_element()?;
@@ -143,14 +144,14 @@ impl<'a, R: Read> ExtractReader<'a, R> {
     }
 }
 
-impl<R: Read> ItemSource for ExtractReader<'_, R> {
+impl<R: Read> ItemSource for ParseCacheReader<'_, R> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         if self.file.is_none() {
             if let Some(record) = self.read() {
                 self.count += 1;
                 return Ok(record);
             }
-            self.file = Some(self.fall_back()?);
+            self.file = Some(self.fall_back_to_original_file()?);
         }
         self.file.as_mut().map_or(Ok(None), ItemSource::next_element)
     }
@@ -178,28 +179,32 @@ mod tests {
     }
 
     #[test]
-    fn extract_matches_file_despite_truncation_or_corruption() {
+    fn parse_cache_matches_file_despite_truncation_or_corruption() {
         let rules = PaymentFileRules::default();
         let reopen = || open(SAMPLE_CSV.as_bytes(), &rules);
         let (mut bytes, mut texts) = (Vec::new(), Vec::new());
-        let mut writer = ExtractWriter::new(reopen().unwrap(), &mut bytes, &mut texts);
+        let mut writer = ParseCacheWriter::new(reopen().unwrap(), &mut bytes, &mut texts);
         let expected: Vec<FileElement> = std::iter::from_fn(|| writer.next_element().unwrap()).collect();
         writer.finish().unwrap();
         assert_eq!(expected.len(), 7);
         let never_open = || -> Result<Box<dyn ItemSource>, FileError> {
             panic!("a complete extract must not need the original file")
         };
-        assert_eq!(read_all(ExtractReader::new(bytes.as_slice(), never_open)), expected);
+        assert_eq!(read_all(ParseCacheReader::new(bytes.as_slice(), never_open)), expected);
         let headerless = &bytes[format::HEADER_BYTES..];
-        assert_eq!(read_all(ExtractReader::new(headerless, never_open)), expected);
+        assert_eq!(read_all(ParseCacheReader::new(headerless, never_open)), expected);
         for end in 0..bytes.len() {
-            assert_eq!(read_all(ExtractReader::new(&bytes[..end], reopen)), expected, "truncated at {end}");
+            assert_eq!(
+                read_all(ParseCacheReader::new(&bytes[..end], reopen)),
+                expected,
+                "truncated at {end}"
+            );
         }
         for offset in 0..bytes.len() {
             let mut corrupted = bytes.clone();
             corrupted[offset] ^= 0x10;
             assert_eq!(
-                read_all(ExtractReader::new(corrupted.as_slice(), reopen)),
+                read_all(ParseCacheReader::new(corrupted.as_slice(), reopen)),
                 expected,
                 "corrupted at {offset}"
             );
@@ -215,8 +220,8 @@ mod tests {
             });
         let reopen = || open(file.as_bytes(), &rules);
         let (mut bytes, mut texts) = (Vec::new(), Vec::new());
-        let expected = read_all(ExtractWriter::new(reopen().unwrap(), &mut bytes, &mut texts));
+        let expected = read_all(ParseCacheWriter::new(reopen().unwrap(), &mut bytes, &mut texts));
         assert!(bytes.len() > FRAME_BYTES && expected.len() == 3_002);
-        assert_eq!(read_all(ExtractReader::new(&bytes[..bytes.len() - 9], reopen)), expected);
+        assert_eq!(read_all(ParseCacheReader::new(&bytes[..bytes.len() - 9], reopen)), expected);
     }
 }

@@ -9,9 +9,9 @@ mod inspection;
 mod stored_file;
 
 pub use crate::submission::{FileInspection, Submission};
-pub use inspection::{content_of_new, inspect_file};
+pub use inspection::{inspect_file, new_payments_content_hash};
 
-use crate::booking_dates::LateArrival;
+use crate::booking_dates::LateSubmission;
 use crate::ids::FileIds;
 use crate::item::{ControlSum, PaymentItem};
 use crate::item_outcomes::RECORD_BYTES;
@@ -19,9 +19,9 @@ use crate::ledger::{LedgerError, PaymentLedger, known_accounts};
 use crate::reason::FileError;
 use crate::rules::PaymentFileRules;
 use crate::run::RunError;
-use crate::texts::{self, RegistrationSummary, RemittanceStore, TextNodes, erase_on_nodes};
+use crate::texts::{self, RegistrationSummary, RemittanceNodes, RemittanceStore, erase_texts_on_nodes};
 use data_encoding::HEXLOWER;
-use draft::{write_draft, write_part};
+use draft::{write_file_durably, write_staging_directory};
 use fen_book::Amount;
 use fen_book::payment_files::{BatchEntry, BatchFile};
 use inspection::LedgerQueries;
@@ -31,7 +31,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Name of the file that lists the ids shared by several items.
-const SHARED_IDS_FILE: &str = "twice";
+const REPEATED_IDS_FILE: &str = "twice";
 
 /// Name of the file that lists the shared ids whose items are exact duplicates. Releases before 0.3.0 did not
 /// write it and treated all shared ids as duplicates.
@@ -41,7 +41,7 @@ const DUPLICATES_FILE: &str = "twice.alike";
 /// it.
 const TOTALS_FILE: &str = "totals";
 
-/// Name of the file that holds a [`LateArrival`]. It exists only if the file arrived late.
+/// Name of the file that holds a [`LateSubmission`]. It exists only if the file arrived late.
 const LATE_ARRIVAL_FILE: &str = "late";
 
 /// The payment file store. See the module documentation.
@@ -129,18 +129,19 @@ impl FileStore {
         fs::create_dir(&draft).map_err(io_error_at(&draft))?;
         let queries =
             LedgerQueries { commands: &|| books.command_count(), known: &|ids| known_accounts(books, ids) };
-        let inspected = write_draft(&draft, path, (rules, rules_text), submission, &queries, on_progress);
+        let inspected =
+            write_staging_directory(&draft, path, (rules, rules_text), submission, &queries, on_progress);
         let has_no_day = books.business_date().is_ok_and(|known| known.is_none());
         let inspected =
             inspected.map(|inspected| if has_no_day { inspected.for_new_ledger(rules) } else { inspected });
         let result = inspected.and_then(|inspected| {
             // A file that sets the ledger's first business date is not bound by today's cut-off.
             if let Some(arrival) =
-                LateArrival::from_submission(rules, submission).filter(|_| inspected.starts_on.is_none())
+                LateSubmission::from_submission(rules, submission).filter(|_| inspected.starts_on.is_none())
             {
-                write_part(&draft.join(LATE_ARRIVAL_FILE), arrival.encode().as_bytes())?;
+                write_file_durably(&draft.join(LATE_ARRIVAL_FILE), arrival.encode().as_bytes())?;
             }
-            self.commit_draft(books, &draft, &inspected.file).map(|()| inspected)
+            self.commit_staging_directory(books, &draft, &inspected.file).map(|()| inspected)
         });
         if result.is_err() {
             // Discard a rejected file. If removal fails, the next draft overwrites it.
@@ -150,7 +151,7 @@ impl FileStore {
     }
 
     /// Moves the draft to the file's final path, unless the file was already accepted.
-    fn commit_draft<B: PaymentLedger + ?Sized>(
+    fn commit_staging_directory<B: PaymentLedger + ?Sized>(
         &self,
         books: &B,
         draft: &Path,
@@ -191,7 +192,7 @@ impl FileStore {
     pub fn replicate_instruction_texts(
         &self,
         given: &RegistrationSummary,
-        nodes: &dyn TextNodes,
+        nodes: &dyn RemittanceNodes,
     ) -> Result<Vec<String>, RunError> {
         let Some((directory, key)) = &given.texts else { return Ok(Vec::new()) };
         Ok(texts::replicate_texts(directory, *key, nodes).map_err(io_error_at(directory))??)
@@ -206,11 +207,13 @@ impl FileStore {
     pub fn erase_instruction(
         &self,
         name: &str,
-        nodes: Option<&Arc<dyn TextNodes>>,
+        nodes: Option<&Arc<dyn RemittanceNodes>>,
     ) -> Result<(Vec<String>, bool), RunError> {
         let item = PaymentItem { end_to_end_id: name.to_owned(), ..PaymentItem::default() };
         let (mut missing, mut existed) = (Vec::new(), false);
-        for (key, directory) in self.keyed_directories().filter(|(key, _)| texts::is_instruction_key(*key)) {
+        for (key, directory) in
+            self.payment_file_directories().filter(|(key, _)| texts::is_instruction_key(*key))
+        {
             let names = FileIds::from_key(key);
             existed |= texts::erase_payment_texts(&directory, names, names.item_id(&item, 0))
                 .map_err(io_error_at(&directory))?;
@@ -220,7 +223,7 @@ impl FileStore {
         for key in keys.into_iter().filter(|key| texts::is_instruction_key(*key)) {
             let names = FileIds::from_key(key);
             let (unreachable_nodes, existed_on_nodes) =
-                erase_on_nodes(nodes, names, Some(names.item_id(&item, 0)))?;
+                erase_texts_on_nodes(nodes, names, Some(names.item_id(&item, 0)))?;
             missing.extend(unreachable_nodes);
             existed |= existed_on_nodes;
         }
@@ -228,7 +231,7 @@ impl FileStore {
     }
 
     /// Lists the subdirectories whose names start with a file key.
-    fn keyed_directories(&self) -> impl Iterator<Item = (u128, PathBuf)> {
+    fn payment_file_directories(&self) -> impl Iterator<Item = (u128, PathBuf)> {
         let directories =
             fs::read_dir(&self.directory).into_iter().flatten().flatten().map(|entry| entry.path());
         directories.filter_map(|directory| {
@@ -239,7 +242,7 @@ impl FileStore {
 
     /// Returns the payer texts of the stored files.
     pub fn payer_texts(&self) -> RemittanceStore {
-        RemittanceStore::new(self.keyed_directories().collect())
+        RemittanceStore::new(self.payment_file_directories().collect())
     }
 
     pub(crate) fn directory_of(&self, key: u128, content: &[u8; 32]) -> PathBuf {
@@ -292,17 +295,17 @@ pub(crate) fn has_outcomes(directory: &Path, entry: &BatchEntry) -> Result<bool,
 /// # Errors
 /// Returns an error if no node is reachable.
 pub fn erase_texts_on_all_nodes(
-    nodes: &Arc<dyn TextNodes>,
+    nodes: &Arc<dyn RemittanceNodes>,
     entry: &BatchEntry,
     item: Option<&PaymentItem>,
 ) -> Result<(Vec<String>, bool), LedgerError> {
     let names = FileIds::from_key(entry.file.key);
-    erase_on_nodes(nodes, names, item.map(|item| names.item_id(item, 0)))
+    erase_texts_on_nodes(nodes, names, item.map(|item| names.item_id(item, 0)))
 }
 
 /// Formats a file's registry sum in major units. The registry stores minor units for a single currency and a
 /// control sum for several.
-pub fn format_sum(file: &BatchFile, sum: Amount) -> String {
+pub fn format_registry_total(file: &BatchFile, sum: Amount) -> String {
     if file.ledger.is_zero() {
         ControlSum(sum.get()).to_string()
     } else {

@@ -14,7 +14,7 @@ pub(crate) struct StoreFormat {
 /// The size of the header in bytes.
 pub(crate) const HEADER_BYTES: usize = 16;
 
-pub(crate) const EXTRACT_FORMAT: StoreFormat = StoreFormat { magic: *b"FENEXTRA", version: 2 };
+pub(crate) const PARSE_CACHE_FORMAT: StoreFormat = StoreFormat { magic: *b"FENEXTRA", version: 2 };
 pub(crate) const TEXT_STORE_FORMAT: StoreFormat = StoreFormat { magic: *b"FENTEXTS", version: 1 };
 pub(crate) const PAYMENT_INDEX_FORMAT: StoreFormat = StoreFormat { magic: *b"FENPAYED", version: 2 };
 
@@ -41,7 +41,7 @@ impl StoreFormat {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::extract::ExtractWriter;
+    use crate::extract::ParseCacheWriter;
     use crate::ids::FileIds;
     use crate::item::ItemSource as _;
     use crate::item_outcomes::OutcomeFile;
@@ -63,8 +63,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let [written, index] = texts::FILE_NAMES.map(|name| dir.path().join(name));
         let (mut extract, mut payer_texts, rules) = (Vec::new(), Vec::new(), PaymentFileRules::default());
-        let mut source =
-            ExtractWriter::new(open(SAMPLE_CSV.as_bytes(), &rules).unwrap(), &mut extract, &mut payer_texts);
+        let mut source = ParseCacheWriter::new(
+            open(SAMPLE_CSV.as_bytes(), &rules).unwrap(),
+            &mut extract,
+            &mut payer_texts,
+        );
         while source.next_element().unwrap().is_some() {}
         source.finish().unwrap();
         std::fs::write(&written, payer_texts).unwrap();
@@ -90,7 +93,7 @@ mod tests {
         let check_format = |store: &str, version: u32, parts: &[&[u8]]| {
             fen_kept::formats::assert_unchanged(&format!("payment-{store} {version}"), parts);
         };
-        check_format("extract", EXTRACT_FORMAT.version, &[&extract]);
+        check_format("extract", PARSE_CACHE_FORMAT.version, &[&extract]);
         // The first release wrote the same encoding without a header.
         check_format("extract", 1, &[&extract[HEADER_BYTES..]]);
         check_format("texts", TEXT_STORE_FORMAT.version, &[&read(&written), &read(&index)]);

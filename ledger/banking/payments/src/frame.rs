@@ -173,7 +173,7 @@ impl<'a> FrameReader<'a> {
             amount: self.read_number()?,
             ledger: self.read_number()?.try_into().ok()?,
             on: self.read_day()?,
-            terms: if self.read_flag()? { Some(Box::new(self.read_terms()?)) } else { None },
+            terms: if self.read_flag()? { Some(Box::new(self.read_loan_terms()?)) } else { None },
             ..PaymentItem::default()
         };
         if self.read_flag()? {
@@ -183,7 +183,7 @@ impl<'a> FrameReader<'a> {
         Some(item)
     }
 
-    fn read_terms(&mut self) -> Option<SpecifiedTerms> {
+    fn read_loan_terms(&mut self) -> Option<SpecifiedTerms> {
         let (periods, first_due_on) = (self.read_optional()?, self.read_day()?);
         let basis = match self.read_byte()? {
             0 => None,

@@ -202,7 +202,7 @@ impl PaymentItem {
     }
 
     /// Returns whether the item opens a loan without specifying its id.
-    pub(crate) fn opens_unnamed_loan(&self) -> bool {
+    pub(crate) fn opens_loan_without_id(&self) -> bool {
         self.operation == ItemOperation::Disburse && self.loan_id == 0
     }
 
@@ -280,7 +280,7 @@ pub trait ItemSource {
 
     /// Sets whether the CPUs are shared with other work. If so, the file is parsed on one thread instead of
     /// several.
-    fn set_shared(&mut self, _is_shared: bool) {}
+    fn set_cpu_contended(&mut self, _is_shared: bool) {}
 }
 
 impl<S: ItemSource + ?Sized> ItemSource for Box<S> {
@@ -292,7 +292,7 @@ impl<S: ItemSource + ?Sized> ItemSource for Box<S> {
         (**self).format()
     }
 
-    fn set_shared(&mut self, is_shared: bool) {
-        (**self).set_shared(is_shared);
+    fn set_cpu_contended(&mut self, is_contended: bool) {
+        (**self).set_cpu_contended(is_contended);
     }
 }

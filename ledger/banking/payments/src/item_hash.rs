@@ -9,7 +9,7 @@ pub(crate) fn hash_id(name: &str) -> u64 {
 }
 
 /// Hashes all the identifiers of an item.
-pub(crate) fn full_hash(name: &str, item: &PaymentItem, block: &str) -> u64 {
+pub(crate) fn hash_all_item_ids(name: &str, item: &PaymentItem, block: &str) -> u64 {
     let instruction_id = distinct_instruction_id(item);
     if instruction_id.is_empty() && block.is_empty() {
         return hash_id(name);

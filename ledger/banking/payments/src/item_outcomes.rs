@@ -7,7 +7,7 @@
 //! be rebuilt from the file. It is synced up to a position before that position is recorded in the registry.
 
 use crate::outcome::{ItemOutcome, ItemStatus};
-use crate::paced_write::PacedWriter;
+use crate::paced_write::BackgroundSyncWriter;
 use crate::reason::Reason;
 use fen_book::{CreateTransferStatus, Timestamp};
 use std::fs::{File, OpenOptions};
@@ -22,22 +22,22 @@ pub const RECORD_BYTES: usize = 32;
 const RECORD_FORMAT_VERSION: u8 = 0;
 
 /// Number of records per read.
-const BLOCK_RECORDS: u64 = 4_096;
+const RECORDS_PER_READ: u64 = 4_096;
 
-const STATUS_TAG_OPEN: u8 = 0;
+const STATUS_TAG_NOT_EXECUTED: u8 = 0;
 const STATUS_TAG_TRANSFER: u8 = 1;
 const STATUS_TAG_LOAN: u8 = 2;
 const STATUS_TAG_REJECTED: u8 = 3;
-const STATUS_TAG_SHORT: u8 = 4;
-const STATUS_TAG_PARTLY: u8 = 5;
-const STATUS_TAG_HELD: u8 = 6;
+const STATUS_TAG_SHORTFALL_RETRIED: u8 = 4;
+const STATUS_TAG_SHORTFALL_FINAL: u8 = 5;
+const STATUS_TAG_FUNDS_RESERVED: u8 = 6;
 const STATUS_TAG_NOTHING_DUE: u8 = 7;
 
 /// The file of item outcomes. See the module documentation.
 #[derive(Debug)]
 pub struct OutcomeFile {
     file: File,
-    writer: PacedWriter,
+    writer: BackgroundSyncWriter,
     /// The most recently read block, and the position of its first record.
     block: Vec<u8>,
     first: u64,
@@ -54,7 +54,7 @@ impl OutcomeFile {
     pub fn open(path: &Path) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         let end = file.metadata()?.len().div_ceil(RECORD_BYTES as u64);
-        let writer = PacedWriter::new(file.try_clone()?);
+        let writer = BackgroundSyncWriter::new(file.try_clone()?);
         Ok(Self { file, writer, block: Vec::new(), first: 0, end })
     }
 
@@ -71,7 +71,7 @@ impl OutcomeFile {
         }
         if !is_cached {
             self.first = position;
-            self.block.resize(usize::try_from(BLOCK_RECORDS).unwrap_or(0) * RECORD_BYTES, 0);
+            self.block.resize(usize::try_from(RECORDS_PER_READ).unwrap_or(0) * RECORD_BYTES, 0);
             let mut filled = 0;
             while filled < self.block.len() {
                 let offset = position * 32 + u64::try_from(filled).unwrap_or(0);
@@ -134,13 +134,13 @@ impl OutcomeFile {
 
 fn encode(outcome: &ItemOutcome, position: u64) -> [u8; RECORD_BYTES] {
     let (kind, number) = match outcome.status {
-        ItemStatus::Open => (STATUS_TAG_OPEN, 0),
+        ItemStatus::Open => (STATUS_TAG_NOT_EXECUTED, 0),
         ItemStatus::Transfer(status) => (STATUS_TAG_TRANSFER, status.number()),
         ItemStatus::Loan(number) => (STATUS_TAG_LOAN, number),
         ItemStatus::Rejected(reason) => (STATUS_TAG_REJECTED, reason.number()),
-        ItemStatus::Short => (STATUS_TAG_SHORT, 0),
-        ItemStatus::Partly => (STATUS_TAG_PARTLY, 0),
-        ItemStatus::Held => (STATUS_TAG_HELD, 0),
+        ItemStatus::Short => (STATUS_TAG_SHORTFALL_RETRIED, 0),
+        ItemStatus::Partly => (STATUS_TAG_SHORTFALL_FINAL, 0),
+        ItemStatus::Held => (STATUS_TAG_FUNDS_RESERVED, 0),
         ItemStatus::NothingDue => (STATUS_TAG_NOTHING_DUE, 0),
     };
     let mut record = [0_u8; RECORD_BYTES];
@@ -165,9 +165,9 @@ fn decode(record: &[u8], position: u64) -> Option<ItemOutcome> {
         STATUS_TAG_TRANSFER => ItemStatus::Transfer(CreateTransferStatus::from_number(number)?),
         STATUS_TAG_LOAN => ItemStatus::Loan(number),
         STATUS_TAG_REJECTED => ItemStatus::Rejected(Reason::from_number(number)?),
-        STATUS_TAG_SHORT => ItemStatus::Short,
-        STATUS_TAG_PARTLY => ItemStatus::Partly,
-        STATUS_TAG_HELD => ItemStatus::Held,
+        STATUS_TAG_SHORTFALL_RETRIED => ItemStatus::Short,
+        STATUS_TAG_SHORTFALL_FINAL => ItemStatus::Partly,
+        STATUS_TAG_FUNDS_RESERVED => ItemStatus::Held,
         STATUS_TAG_NOTHING_DUE => ItemStatus::NothingDue,
         _ => ItemStatus::Open,
     };

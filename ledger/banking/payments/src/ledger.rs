@@ -48,14 +48,14 @@ impl From<fen_connection::ConnectionError> for LedgerError {
 
 /// Events of one kind, no more than fit in one command.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum ItemCommands {
+pub enum ItemEventBatch {
     /// Plain transfers.
     Transfers(Vec<Transfer>),
     /// Loan events.
     Orders(Vec<LoanOrder>),
 }
 
-/// The results of [`ItemCommands`], in the same order.
+/// The results of [`ItemEventBatch`], in the same order.
 pub type ItemOutcomes = Vec<Outcome<ItemStatus>>;
 
 /// Limits on how many of a file's items are sent at a time.
@@ -73,7 +73,7 @@ pub struct BatchLimits {
 
 /// The amounts collected on a loan, and its collection policy.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct LoanCollections {
+pub struct LoanCollectionState {
     /// The amount that each event moved, if it was accepted.
     pub amounts: Vec<Option<u128>>,
     /// Whether the loan's product requires a collection to take the full requested amount or nothing.
@@ -132,13 +132,13 @@ pub trait PaymentLedger {
     ///
     /// # Errors
     /// Returns an error if the request to the ledger fails.
-    fn send(&self, openings: Vec<Account>, work: ItemCommands) -> Result<PendingOutcomes<'_>, LedgerError>;
+    fn send(&self, openings: Vec<Account>, work: ItemEventBatch) -> Result<PendingOutcomes<'_>, LedgerError>;
 
     /// Returns the timestamp of each given transfer or loan event, if it was executed.
     ///
     /// # Errors
     /// Returns an error if the request to the ledger fails.
-    fn executed_at(&self, ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError>;
+    fn execution_timestamps(&self, ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError>;
 
     /// Looks up transfers by id. The first transfer of a loan event has the event's id. A ledger without this
     /// lookup finds none.
@@ -177,7 +177,7 @@ pub trait PaymentLedger {
     ///
     /// # Errors
     /// Returns an error if the request to the ledger fails.
-    fn collected(&self, loan: u128, events: &[u128]) -> Result<LoanCollections, LedgerError>;
+    fn collected(&self, loan: u128, events: &[u128]) -> Result<LoanCollectionState, LedgerError>;
 
     /// Returns the funds currently available in `account`, or in the loan's account if `account` is zero.
     /// Returns `None` if the account has no limit or does not exist.
@@ -250,13 +250,13 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         self.0.commands()
     }
 
-    fn send(&self, openings: Vec<Account>, work: ItemCommands) -> Result<PendingOutcomes<'_>, LedgerError> {
+    fn send(&self, openings: Vec<Account>, work: ItemEventBatch) -> Result<PendingOutcomes<'_>, LedgerError> {
         let opened: Result<Vec<_>, _> =
             openings.chunks(EVENTS_MAX).map(|part| self.0.submit(Body::Accounts(part.to_vec()))).collect();
         let opened = opened?;
         let pending = self.0.submit(match work {
-            ItemCommands::Transfers(events) => Body::Transfers(events),
-            ItemCommands::Orders(orders) => Body::Loans(LoanCommand::Orders(orders).encode()),
+            ItemEventBatch::Transfers(events) => Body::Transfers(events),
+            ItemEventBatch::Orders(orders) => Body::Loans(LoanCommand::Orders(orders).encode()),
         })?;
         Ok(Box::new(move || {
             for opened in opened {
@@ -275,7 +275,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         }))
     }
 
-    fn executed_at(&self, ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
+    fn execution_timestamps(&self, ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
         // The first transfer of a loan event has the event's id.
         Ok(transfer_timestamps(&self.transfers(ids)?))
     }
@@ -304,9 +304,9 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         Ok(self.0.products(vec![id])?.pop().flatten().and_then(|stored| stored.product))
     }
 
-    fn collected(&self, loan: u128, events: &[u128]) -> Result<LoanCollections, LedgerError> {
+    fn collected(&self, loan: u128, events: &[u128]) -> Result<LoanCollectionState, LedgerError> {
         let response = self.0.moved(loan, events.to_vec())?;
-        Ok(LoanCollections { amounts: response.amounts, is_in_full_only: response.collects_in_full })
+        Ok(LoanCollectionState { amounts: response.amounts, is_in_full_only: response.collects_in_full })
     }
 
     fn available(&self, account: u128, loan: u128) -> Result<Option<u128>, LedgerError> {

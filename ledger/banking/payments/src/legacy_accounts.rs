@@ -14,18 +14,18 @@ use std::collections::{HashSet, VecDeque};
 const LOOKUP_BATCH_SIZE: usize = 1_024;
 
 /// A callback that returns which of the given accounts exist in the ledger.
-pub type KnownAccounts<'b> = dyn Fn(&[AccountId]) -> Result<HashSet<AccountId>, LedgerError> + 'b;
+pub type ExistingAccountsLookup<'b> = dyn Fn(&[AccountId]) -> Result<HashSet<AccountId>, LedgerError> + 'b;
 
 /// An item source that resolves account ids to accounts that exist in the ledger.
-pub struct ResolvingSource<'b, S> {
+pub struct AccountResolvingSource<'b, S> {
     source: S,
-    known: &'b KnownAccounts<'b>,
+    known: &'b ExistingAccountsLookup<'b>,
     lookahead: VecDeque<FileElement>,
 }
 
-impl<'b, S: ItemSource> ResolvingSource<'b, S> {
+impl<'b, S: ItemSource> AccountResolvingSource<'b, S> {
     /// Wraps another source.
-    pub fn new(source: S, known: &'b KnownAccounts<'b>) -> Self {
+    pub fn new(source: S, known: &'b ExistingAccountsLookup<'b>) -> Self {
         Self { source, known, lookahead: VecDeque::new() }
     }
 
@@ -67,7 +67,7 @@ fn as_item(record: &FileElement) -> Option<&PaymentItem> {
     if let FileElement::Item(item) = record { Some(item) } else { None }
 }
 
-impl<S: ItemSource> ItemSource for ResolvingSource<'_, S> {
+impl<S: ItemSource> ItemSource for AccountResolvingSource<'_, S> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         if let Some(record) = self.lookahead.pop_front() {
             return Ok(Some(record));
@@ -84,8 +84,8 @@ impl<S: ItemSource> ItemSource for ResolvingSource<'_, S> {
         self.source.format()
     }
 
-    fn set_shared(&mut self, is_shared: bool) {
-        self.source.set_shared(is_shared);
+    fn set_cpu_contended(&mut self, is_contended: bool) {
+        self.source.set_cpu_contended(is_contended);
     }
 }
 
@@ -102,15 +102,15 @@ mod tests {
         )
         .unwrap();
         let file = "id,credit_account,amount\na,DE89 3704 0044 0532 0130 00,5.00\nb,2,1.00\n";
-        let credits = |known: &KnownAccounts<'_>| -> Vec<u128> {
-            let mut source = ResolvingSource::new(open(file.as_bytes(), &rules).unwrap(), known);
+        let credits = |known: &ExistingAccountsLookup<'_>| -> Vec<u128> {
+            let mut source = AccountResolvingSource::new(open(file.as_bytes(), &rules).unwrap(), known);
             let mut credits = Vec::new();
             while let Some(record) = source.next_element().unwrap() {
                 credits.extend(as_item(&record).map(|item| item.credit));
             }
             credits
         };
-        let current_id = crate::values::iban_account("DE89370400440532013000").unwrap();
+        let current_id = crate::values::account_id_from_iban("DE89370400440532013000").unwrap();
         assert_eq!(credits(&|_| Ok(HashSet::new())), [current_id, 2]);
         let legacy = rules.id_for_name("DE89 3704 0044 0532 0130 00").unwrap();
         let id_set =

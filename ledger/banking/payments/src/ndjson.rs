@@ -81,7 +81,7 @@ impl<'de> Visitor<'de> for ItemLine {
 }
 
 /// The element that was read last.
-enum LastLine {
+enum LastReadElement {
     Start,
     Header,
     Block,
@@ -97,7 +97,7 @@ pub struct NdjsonFile<'a, R> {
     line_number: u64,
     /// The first line, if it is an item rather than the header.
     first_item: Option<PaymentItem>,
-    last_read: LastLine,
+    last_read: LastReadElement,
 }
 
 impl<'a, R: Read> NdjsonFile<'a, R> {
@@ -112,7 +112,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
             line: Vec::new(),
             line_number: 0,
             first_item: None,
-            last_read: LastLine::Start,
+            last_read: LastReadElement::Start,
         }
     }
 
@@ -264,15 +264,15 @@ fn pad_decimals(number: String) -> String {
 impl<R: Read> ItemSource for NdjsonFile<'_, R> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         match self.last_read {
-            LastLine::Start => {
-                self.last_read = LastLine::Header;
+            LastReadElement::Start => {
+                self.last_read = LastReadElement::Header;
                 Ok(Some(FileElement::Header(Box::new(self.read_header()?))))
             }
-            LastLine::Header => {
-                self.last_read = LastLine::Block;
+            LastReadElement::Header => {
+                self.last_read = LastReadElement::Block;
                 Ok(Some(FileElement::Block(Box::<PaymentBlock>::default())))
             }
-            LastLine::Block => match self.first_item.take() {
+            LastReadElement::Block => match self.first_item.take() {
                 Some(item) => Ok(Some(FileElement::Item(item))),
                 None if self.next_line()? => Ok(Some(FileElement::Item(self.parse_item_line()?))),
                 None => Ok(None),

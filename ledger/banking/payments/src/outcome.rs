@@ -113,15 +113,17 @@ impl ItemStatus {
             Self::Open | Self::Held | Self::NothingDue => None,
             Self::Short | Self::Partly => Some(Reason::FundsInsufficient),
             Self::Rejected(reason) => Some(reason),
-            Self::Transfer(status) => transfer_reason(status),
-            Self::Loan(number) => Loan::from_number(number).map_or(Some(Reason::NotSpecified), loan_reason),
+            Self::Transfer(status) => transfer_rejection_reason(status),
+            Self::Loan(number) => {
+                Loan::from_number(number).map_or(Some(Reason::NotSpecified), loan_rejection_reason)
+            }
         }
     }
 }
 
 /// ISO 20022 reasons for rejected transfers. Other statuses, which a file item cannot cause, are reported as
 /// narrative text.
-const TRANSFER_REASONS: [(Transfer, Reason); 17] = [
+const TRANSFER_REJECTION_REASONS: [(Transfer, Reason); 17] = [
     (Transfer::DebitAccountIdMustNotBeZero, Reason::AccountIncorrect),
     (Transfer::DebitAccountIdMustNotBeIntMax, Reason::AccountIncorrect),
     (Transfer::CreditAccountIdMustNotBeZero, Reason::AccountIncorrect),
@@ -141,11 +143,12 @@ const TRANSFER_REASONS: [(Transfer, Reason); 17] = [
     (Transfer::IdAlreadyFailed, Reason::NotSpecified),
 ];
 
-fn transfer_reason(status: Transfer) -> Option<Reason> {
+fn transfer_rejection_reason(status: Transfer) -> Option<Reason> {
     if matches!(status, Transfer::Created | Transfer::Exists) {
         return None;
     }
-    let known = TRANSFER_REASONS.iter().find(|(known, _)| *known == status).map(|(_, reason)| *reason);
+    let known =
+        TRANSFER_REJECTION_REASONS.iter().find(|(known, _)| *known == status).map(|(_, reason)| *reason);
     Some(known.unwrap_or(match status.name().split_once('_') {
         Some(("exists", _)) => Reason::Duplicate,
         Some(("overflows", _)) => Reason::AmountNotAllowed,
@@ -154,7 +157,7 @@ fn transfer_reason(status: Transfer) -> Option<Reason> {
 }
 
 /// ISO 20022 reasons for rejected loan events.
-const LOAN_REASONS: [(Loan, Reason); 38] = [
+const LOAN_REJECTION_REASONS: [(Loan, Reason); 38] = [
     (Loan::LinkedEventFailed, Reason::SettlementFailed),
     (Loan::ExistsWithDifferentFields, Reason::Duplicate),
     (Loan::LoanExists, Reason::Duplicate),
@@ -195,14 +198,14 @@ const LOAN_REASONS: [(Loan, Reason); 38] = [
     (Loan::LoanHasDifferentProduct, Reason::Forbidden),
 ];
 
-fn loan_reason(status: Loan) -> Option<Reason> {
+fn loan_rejection_reason(status: Loan) -> Option<Reason> {
     if matches!(status, Loan::Created | Loan::Exists) {
         return None;
     }
     if let Loan::Payment(rejected) = status {
-        return transfer_reason(rejected);
+        return transfer_rejection_reason(rejected);
     }
-    let known = LOAN_REASONS.iter().find(|(known, _)| *known == status).map(|(_, reason)| *reason);
+    let known = LOAN_REJECTION_REASONS.iter().find(|(known, _)| *known == status).map(|(_, reason)| *reason);
     Some(known.unwrap_or(Reason::Narrative))
 }
 

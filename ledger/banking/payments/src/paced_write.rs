@@ -18,12 +18,12 @@ type WriteChunk = (u64, Vec<u8>);
 
 /// Writes to a file on a background thread, which syncs each chunk before it takes the next.
 #[derive(Debug)]
-pub(crate) struct PacedWriter {
+pub(crate) struct BackgroundSyncWriter {
     file: File,
     worker: Option<(SyncSender<WriteChunk>, JoinHandle<io::Result<()>>)>,
 }
 
-impl PacedWriter {
+impl BackgroundSyncWriter {
     pub(crate) fn new(file: File) -> Self {
         Self { file, worker: None }
     }
@@ -55,7 +55,7 @@ impl PacedWriter {
     }
 }
 
-impl Drop for PacedWriter {
+impl Drop for BackgroundSyncWriter {
     /// Waits for the background thread, so that nothing is written after the drop.
     fn drop(&mut self) {
         if let Some((sender, thread)) = self.worker.take() {
@@ -80,11 +80,11 @@ fn write_queued_chunks(file: &File, chunks: &Receiver<WriteChunk>) -> io::Result
 
 /// A new file that is written sequentially. Clones share the same file.
 #[derive(Clone)]
-pub(crate) struct SequentialFileWriter(Rc<RefCell<(PacedWriter, u64)>>);
+pub(crate) struct SequentialFileWriter(Rc<RefCell<(BackgroundSyncWriter, u64)>>);
 
 impl SequentialFileWriter {
     pub(crate) fn new(file: File) -> Self {
-        Self(Rc::new(RefCell::new((PacedWriter::new(file), 0))))
+        Self(Rc::new(RefCell::new((BackgroundSyncWriter::new(file), 0))))
     }
 
     /// Makes the whole file durable.
@@ -121,7 +121,7 @@ mod tests {
         stream.finish().unwrap();
         assert!(std::fs::read(&path).unwrap() == bytes);
         // The file is opened read-only.
-        let mut unwritable = PacedWriter::new(File::open(&path).unwrap());
+        let mut unwritable = BackgroundSyncWriter::new(File::open(&path).unwrap());
         let result = unwritable.queue_write(0, b"x").and_then(|()| unwritable.finish());
         assert!(result.is_err());
     }

@@ -2,11 +2,11 @@
 //! sender's id, payee and currency, plus the amount, the position in the file and the requested date. Later
 //! files are compared against these 24 bytes per item instead of the file itself.
 //!
-//! Hashes are stored in sorted runs of [`ITEMS_PER_RUN`], so memory use is independent of the size of either
+//! Hashes are stored in sorted runs of [`ITEMS_PER_SORTED_RUN`], so memory use is independent of the size of either
 //! file. The index is only a cache: if it is invalid or missing, as for files from earlier releases, it is
 //! rebuilt from the file.
 
-use crate::encrypted::{self, PaymentFilePart};
+use crate::encrypted::{self, StorePartWriter};
 use crate::format::{HEADER_BYTES, PAYMENT_INDEX_FORMAT};
 use crate::item::{FileElement, ItemOperation, ItemSource, PaymentFileFormat, PaymentItem};
 use crate::normalize_id::normalize_id;
@@ -20,10 +20,10 @@ use uuid::Uuid;
 pub(crate) const INDEX_FILE_NAME: &str = "payments.index";
 
 /// Items per run.
-pub(crate) const ITEMS_PER_RUN: usize = 1 << 18;
+pub(crate) const ITEMS_PER_SORTED_RUN: usize = 1 << 18;
 
 /// Bytes per item.
-const ITEM_BYTES: usize = 24;
+const INDEX_ENTRY_BYTES: usize = 24;
 
 const NAMESPACE: Uuid = Uuid::from_u128(0x51d2_6a0f_8f3e_5b7c_a1c4_0d9b_7e62_33f8);
 
@@ -65,8 +65,8 @@ impl IndexedPayment {
         }
     }
 
-    fn to_bytes(self) -> [u8; ITEM_BYTES] {
-        let mut bytes = [0; ITEM_BYTES];
+    fn to_bytes(self) -> [u8; INDEX_ENTRY_BYTES] {
+        let mut bytes = [0; INDEX_ENTRY_BYTES];
         bytes[..8].copy_from_slice(&self.hash.to_le_bytes());
         bytes[8..16].copy_from_slice(&self.amount.to_le_bytes());
         bytes[16..20].copy_from_slice(&self.position.to_le_bytes());
@@ -86,14 +86,14 @@ impl IndexedPayment {
 }
 
 /// An item source that writes the index as it reads.
-pub(crate) struct IndexingSource<S, W> {
+pub(crate) struct IndexWritingSource<S, W> {
     source: S,
     out: W,
     run: Vec<IndexedPayment>,
     position: u64,
 }
 
-impl<S: ItemSource, W: Write> IndexingSource<S, W> {
+impl<S: ItemSource, W: Write> IndexWritingSource<S, W> {
     pub(crate) fn new(source: S, mut out: W) -> io::Result<Self> {
         out.write_all(&PAYMENT_INDEX_FORMAT.header())?;
         Ok(Self { source, out, run: Vec::new(), position: 0 })
@@ -112,7 +112,7 @@ impl<S: ItemSource, W: Write> IndexingSource<S, W> {
     }
 }
 
-impl<S: ItemSource, W: Write> ItemSource for IndexingSource<S, W> {
+impl<S: ItemSource, W: Write> ItemSource for IndexWritingSource<S, W> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         let element = self.source.next_element()?;
         if let Some(FileElement::Item(item)) = &element {
@@ -120,7 +120,7 @@ impl<S: ItemSource, W: Write> ItemSource for IndexingSource<S, W> {
                 self.run.push(IndexedPayment::from_item(item, self.position, self.source.format()));
             }
             self.position += 1;
-            if self.run.len() == ITEMS_PER_RUN {
+            if self.run.len() == ITEMS_PER_SORTED_RUN {
                 self.flush_run()
                     .map_err(|error| FileError::with_reason(Reason::Narrative, "", error.to_string()))?;
             }
@@ -188,9 +188,12 @@ impl<R: Read> IndexRunReader<R> {
             return Ok(None);
         }
         self.bytes.clear();
-        self.reader.by_ref().take((ITEMS_PER_RUN * ITEM_BYTES) as u64).read_to_end(&mut self.bytes)?;
-        self.is_exhausted = self.bytes.len() < ITEMS_PER_RUN * ITEM_BYTES;
-        let items = self.bytes.chunks_exact(ITEM_BYTES);
+        self.reader
+            .by_ref()
+            .take((ITEMS_PER_SORTED_RUN * INDEX_ENTRY_BYTES) as u64)
+            .read_to_end(&mut self.bytes)?;
+        self.is_exhausted = self.bytes.len() < ITEMS_PER_SORTED_RUN * INDEX_ENTRY_BYTES;
+        let items = self.bytes.chunks_exact(INDEX_ENTRY_BYTES);
         let found = items.filter(|item| {
             item.first_chunk().is_some_and(|hash| filter.may_contain(u64::from_le_bytes(*hash)))
         });
@@ -202,8 +205,8 @@ impl<R: Read> IndexRunReader<R> {
 pub(crate) fn build(dir: &Path, source: impl ItemSource) -> Result<(), FileError> {
     let write_error = |error: io::Error| FileError::with_reason(Reason::Narrative, "", error.to_string());
     let temp_path = dir.join(format!("{INDEX_FILE_NAME}.draft"));
-    let part = PaymentFilePart::create(&temp_path).map_err(write_error)?;
-    let mut indexing = IndexingSource::new(source, part.clone()).map_err(write_error)?;
+    let part = StorePartWriter::create(&temp_path).map_err(write_error)?;
+    let mut indexing = IndexWritingSource::new(source, part.clone()).map_err(write_error)?;
     while indexing.next_element()?.is_some() {}
     indexing.finish().and_then(|_source| part.finish()).map_err(write_error)?;
     std::fs::rename(&temp_path, dir.join(INDEX_FILE_NAME)).map_err(write_error)
@@ -221,7 +224,7 @@ mod tests {
         std::fs::create_dir(&dir).unwrap();
         let rules = PaymentFileRules::default();
         build(&dir, open(file.as_bytes(), &rules).unwrap()).unwrap();
-        let mut all = IndexingSource::new(open(file.as_bytes(), &rules).unwrap(), Vec::new()).unwrap();
+        let mut all = IndexWritingSource::new(open(file.as_bytes(), &rules).unwrap(), Vec::new()).unwrap();
         while all.next_element().unwrap().is_some() {}
         let filter = HashFilter::from_hashes(all.run.iter().map(|payment| payment.hash));
         let mut runs = open_index_runs(&dir).unwrap();

@@ -25,7 +25,7 @@ pub(crate) struct ItemCommandBuilder<'a> {
     pub(crate) today: Day,
     /// Whether the ledger has a business date. It has none before the first loan.
     pub(crate) has_business_date: bool,
-    pub(crate) open_flags: AccountFlags,
+    pub(crate) new_account_flags: AccountFlags,
 }
 
 impl ItemCommandBuilder<'_> {
@@ -77,7 +77,7 @@ impl ItemCommandBuilder<'_> {
     pub(crate) fn loan_command(&self, item: &PaymentItem, id: u128, amount: u128) -> LoanOrder {
         LoanOrder {
             id,
-            loan_id: if item.opens_unnamed_loan() {
+            loan_id: if item.opens_loan_without_id() {
                 FileIds::derive_id(id, LOAN_ID_LABEL)
             } else {
                 item.loan_id
@@ -108,7 +108,7 @@ impl ItemCommandBuilder<'_> {
             id: AccountId::new(item.credit),
             ledger: LedgerCode::new(item.ledger),
             code: Code::new(rule.code),
-            flags: self.open_flags,
+            flags: self.new_account_flags,
             ..Account::default()
         })
     }

@@ -25,7 +25,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 
 /// Items per lookup batch.
-const BATCH_ITEMS: usize = 1_024;
+const ITEMS_PER_LOOKUP_BATCH: usize = 1_024;
 
 /// Maximum number of cached accounts.
 const CACHED_ACCOUNTS_MAX: usize = 1 << 16;
@@ -67,7 +67,7 @@ pub fn preview_items(
                 batch.push((position, item));
             }
         }
-        if is_end || batch.len() >= BATCH_ITEMS {
+        if is_end || batch.len() >= ITEMS_PER_LOOKUP_BATCH {
             if !preview.look_up(books, &batch)? {
                 return Ok(rejections);
             }
@@ -133,7 +133,7 @@ impl PreviewSimulator {
     fn look_up(&mut self, books: &dyn PaymentLedger, items: &[(u64, PaymentItem)]) -> Result<bool, RunError> {
         self.loans.clear();
         let needs_existing_loan =
-            |item: &PaymentItem| item.operation == ItemOperation::Repay || is_further_draw(item);
+            |item: &PaymentItem| item.operation == ItemOperation::Repay || draws_on_existing_loan(item);
         let referenced =
             items.iter().filter(|(_, item)| needs_existing_loan(item)).map(|(_, item)| item.loan_id);
         let loans: Vec<u128> = referenced.collect::<HashSet<_>>().into_iter().collect();
@@ -179,7 +179,7 @@ impl PreviewSimulator {
             }
             ItemOperation::Disburse => {
                 self.check_product_exists(item)?;
-                self.check_terms(item)?;
+                self.check_loan_terms(item)?;
                 self.check_credit(item, amount)?;
                 self.apply_transfer(item, 0, amount);
                 if self.disbursed.len() < CACHED_ACCOUNTS_MAX {
@@ -212,7 +212,7 @@ impl PreviewSimulator {
 
     /// Checks that the source of a disbursement exists: the product, or the loan for a further draw.
     fn check_product_exists(&self, item: &PaymentItem) -> Result<(), ItemError> {
-        let exists = if is_further_draw(item) {
+        let exists = if draws_on_existing_loan(item) {
             matches!(self.loans.get(&item.loan_id), Some(Some(_))) || self.disbursed.contains(&item.loan_id)
         } else {
             matches!(self.accounts.get(&product_control_account_id(item)), Some(Some(_)))
@@ -229,7 +229,7 @@ impl PreviewSimulator {
     }
 
     /// Checks that the product allows a new loan's terms.
-    fn check_terms(&self, item: &PaymentItem) -> Result<(), ItemError> {
+    fn check_loan_terms(&self, item: &PaymentItem) -> Result<(), ItemError> {
         let is_new = product_control_account_id(item) != 0 && !self.disbursed.contains(&item.loan_id);
         let Some(Some(product)) = self.products.get(&item.product_id).filter(|_| is_new) else {
             return Ok(());
@@ -358,7 +358,7 @@ impl PreviewSimulator {
 }
 
 /// Returns whether an item draws on a loan that should already exist.
-fn is_further_draw(item: &PaymentItem) -> bool {
+fn draws_on_existing_loan(item: &PaymentItem) -> bool {
     item.operation == ItemOperation::Disburse && item.product_id == 0 && item.loan_id != 0
 }
 

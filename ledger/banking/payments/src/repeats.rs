@@ -5,7 +5,7 @@
 //! |---|---|---|
 //! | equal | equal, or one payment has no date and they are less than [`DUPLICATE_WINDOW_DAYS`] apart | yes |
 //! | different | equal | yes: the amount already paid is reported, so that an operator can pay the difference |
-//! | either | less than [`SAME_LIST_WINDOW_DAYS`] apart | only if most of the file matches the earlier one with equal amounts: the list was regenerated on another day |
+//! | either | less than [`REGENERATED_FILE_WINDOW_DAYS`] apart | only if most of the file matches the earlier one with equal amounts: the list was regenerated on another day |
 //!
 //! A payment without a date is dated on the day its file is received.
 //!
@@ -15,8 +15,8 @@
 //!
 //! **Limits.** A file that ended at least [`DUPLICATE_WINDOW_DAYS`] before the new file's first date cannot
 //! overlap it and is not read. Memory use is `WINDOW` items plus 48 bytes per duplicate. Only the latest
-//! `REMOTE_FILES_MAX` remote files are queried. Among payments with the same id, payee and amount, only the
-//! first `DATE_CANDIDATES_MAX` unmatched ones are compared with an earlier payment.
+//! `CHECKED_REMOTE_FILES_MAX` remote files are queried. Among payments with the same id, payee and amount, only the
+//! first `DATE_MATCH_CANDIDATES_MAX` unmatched ones are compared with an earlier payment.
 
 mod parties;
 mod remote;
@@ -28,15 +28,15 @@ use crate::ids::FileIds;
 use crate::item::{FileElement, ItemSource, PaymentItem};
 use crate::ledger::PaymentLedger;
 use crate::run::RunError;
-use crate::shared_ids::id_qualifier;
+use crate::shared_ids::repeated_id_qualifier;
 use fen_book::payment_files::{BatchEntry, BatchFile};
 use parties::is_same_party;
 use remote::find_in_remote_files;
 use std::collections::BTreeSet;
-use window::ItemMatchWindow;
+use window::DuplicateMatchWindow;
 
 /// Maximum number of remote files that are checked by querying the ledger.
-const REMOTE_FILES_MAX: usize = 64;
+const CHECKED_REMOTE_FILES_MAX: usize = 64;
 
 /// Two otherwise identical payments, one of which has no date, are duplicates if they are fewer than this
 /// many days apart.
@@ -44,7 +44,7 @@ pub const DUPLICATE_WINDOW_DAYS: i32 = 28;
 
 /// A regenerated list is dated fewer than this many days from the original. Weekly wages fall outside this
 /// window.
-pub const SAME_LIST_WINDOW_DAYS: i32 = 7;
+pub const REGENERATED_FILE_WINDOW_DAYS: i32 = 7;
 
 /// An item that an earlier file has paid or is about to pay.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -74,7 +74,7 @@ impl DuplicateItem {
 
 /// An item that no earlier file has paid.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct NewPayment {
+pub struct NonDuplicatePayment {
     /// The 1-based position in the file.
     pub position: u64,
     /// The item id.
@@ -99,7 +99,7 @@ pub struct DuplicateReport {
     /// Number of new items. Reported only if there are duplicates.
     pub new_count: u64,
     /// A sample of the new items.
-    pub new_samples: Vec<NewPayment>,
+    pub new_samples: Vec<NonDuplicatePayment>,
 }
 
 /// An item of the new file that was found in an earlier one.
@@ -153,7 +153,7 @@ impl FileOverlap {
 
     /// Returns whether most of a file's `items` items are in the earlier file. A single payment without an id
     /// does not count as a list, because some are made daily.
-    fn is_same_list(&self, items: u64) -> bool {
+    fn is_regenerated_file(&self, items: u64) -> bool {
         self.equal_amount_count * 2 > items && (self.has_explicit_id || self.equal_amount_count > 1)
     }
 }
@@ -177,7 +177,7 @@ pub fn find_duplicate_payments<'a>(
     let mut overlaps = vec![FileOverlap::default(); files.len()];
     let (mut items, mut count) = (ItemReader::new(open()?), 0);
     loop {
-        let mut window = ItemMatchWindow::read(&mut items, &inspected.file)?;
+        let mut window = DuplicateMatchWindow::read(&mut items, &inspected.file)?;
         if window.payments.is_empty() {
             break;
         }
@@ -199,7 +199,7 @@ pub fn find_duplicate_payments<'a>(
     }
     merge_matches(&mut found, &mut overlaps, count);
     // Keep only the latest ones.
-    let remote_files: Vec<u32> = remote_files.into_iter().rev().take(REMOTE_FILES_MAX).collect();
+    let remote_files: Vec<u32> = remote_files.into_iter().rev().take(CHECKED_REMOTE_FILES_MAX).collect();
     if !remote_files.is_empty() {
         let (files, items) = ((&*files, &*remote_files), ItemReader::new(open()?));
         let remote_matches = find_in_remote_files(ledger, files, inspected, items, (&found, &mut overlaps))?;
@@ -215,7 +215,7 @@ pub fn find_duplicate_payments<'a>(
 /// Adds the likely duplicates from each earlier file that is the same list as the new file, then sorts by
 /// position and keeps one match per item.
 fn merge_matches(found: &mut Vec<DuplicateMatch>, overlaps: &mut [FileOverlap], items: u64) {
-    for overlap in overlaps.iter_mut().filter(|overlap| overlap.is_same_list(items)) {
+    for overlap in overlaps.iter_mut().filter(|overlap| overlap.is_regenerated_file(items)) {
         found.append(&mut overlap.likely);
     }
     found.sort_unstable();
@@ -256,7 +256,7 @@ fn build_report(
             Err(_) => {
                 duplicates.new_count += 1;
                 if duplicates.new_samples.len() < LISTED_ERRORS_MAX {
-                    duplicates.new_samples.push(NewPayment {
+                    duplicates.new_samples.push(NonDuplicatePayment {
                         position: item_number,
                         id: id(),
                         amount,
@@ -336,7 +336,7 @@ impl<'a> ItemReader<'a> {
             && let Some((position, mut item)) = self.next()?
         {
             // In an earlier file, the item may follow another item with the same id.
-            let discriminator = id_qualifier(&item, &self.block);
+            let discriminator = repeated_id_qualifier(&item, &self.block);
             item.disambiguator = (!discriminator.is_empty()).then(|| discriminator.into());
             items.push((position, item));
         }
@@ -355,7 +355,7 @@ fn match_confidence(
     match days_apart {
         0 => Some(MatchConfidence::Certain),
         _ if is_date_flexible && days_apart < DUPLICATE_WINDOW_DAYS => Some(MatchConfidence::Certain),
-        _ if days_apart < SAME_LIST_WINDOW_DAYS => Some(MatchConfidence::IfSameList),
+        _ if days_apart < REGENERATED_FILE_WINDOW_DAYS => Some(MatchConfidence::IfSameList),
         _ => None,
     }
 }

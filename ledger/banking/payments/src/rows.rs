@@ -53,7 +53,7 @@ pub(crate) fn parse_item(
         item.record_error(ItemError::new(Reason::FormatInvalid, message));
     }
     if is_scientific_notation(id) {
-        let message = format!("id '{}' {TRUNCATED_HINT}", excerpt(id));
+        let message = format!("id '{}' {SPREADSHEET_TRUNCATION_HINT}", excerpt(id));
         item.record_error(ItemError::new(Reason::FormatInvalid, message));
     }
     match ItemOperation::from_name(&canonical_name(act)) {
@@ -80,9 +80,9 @@ pub(crate) fn parse_item(
             item.error.get_or_insert_with(|| Box::new(ItemError::new(Reason::AccountIncorrect, message)));
         }
     }
-    let former = LegacyIds { debit: rules.former_ids(debit), credit: rules.former_ids(credit) };
+    let former = LegacyIds { debit: rules.legacy_iban_ids(debit), credit: rules.legacy_iban_ids(credit) };
     item.legacy_ids = Some(Box::new(former)).filter(|former| **former != LegacyIds::default());
-    let currency = values::lenient_currency(currency);
+    let currency = values::parse_currency_or_alias(currency);
     item.ledger = currency.as_ref().map_or(0, |currency| currency.number());
     if amount.eq_ignore_ascii_case("due") && item.operation == ItemOperation::Repay && currency.is_ok() {
         item.amount = AMOUNT_DUE_SENTINEL;
@@ -130,7 +130,7 @@ fn parse_numeric_id(name: &str) -> Option<u128> {
 }
 
 /// The message for a number that a spreadsheet has truncated.
-const TRUNCATED_HINT: &str = "was truncated by a spreadsheet: format the column as text and copy the numbers from the original \
+const SPREADSHEET_TRUNCATION_HINT: &str = "was truncated by a spreadsheet: format the column as text and copy the numbers from the original \
      file again";
 
 /// Parses the id in a cell: a number, an IBAN, or a name in the bank's namespace.
@@ -148,7 +148,7 @@ fn parse_id(name: &str, rules: &PaymentFileRules) -> Option<u128> {
         return if rules.namespace.is_none() { values::parse_id(&digits) } else { None };
     }
     // An IBAN always maps to the same account, regardless of the bank's namespace.
-    values::lenient_iban(name).or_else(|| rules.id_for_name(name))
+    values::lenient_iban_account_id(name).or_else(|| rules.id_for_name(name))
 }
 
 /// Returns a hint for an invalid id: how a spreadsheet may have altered it, and the remedy.
@@ -158,7 +158,7 @@ fn spreadsheet_hint(name: &str) -> String {
             ": it may be {digits} reformatted by a spreadsheet; format the column as text or as a \
              number without thousands separators"
         ),
-        None if is_scientific_notation(name) => format!(", and {TRUNCATED_HINT}"),
+        None if is_scientific_notation(name) => format!(", and {SPREADSHEET_TRUNCATION_HINT}"),
         None => String::new(),
     }
 }
@@ -217,7 +217,7 @@ fn cannot_be_month(part: &str) -> bool {
 
 /// Splits a date such as `04/11/2026` or `4-11-2026` into its parts.
 pub(crate) fn year_last_date(text: &str) -> Option<YearLastDate<'_>> {
-    let text = without_midnight(text);
+    let text = strip_midnight_time(text);
     let separator = text
         .chars()
         .find(|character| !character.is_ascii_digit())
@@ -276,7 +276,7 @@ pub fn parse_serial_date(text: &str) -> Option<Day> {
 }
 
 /// Strips the midnight time that programs append to a date.
-fn without_midnight(text: &str) -> &str {
+fn strip_midnight_time(text: &str) -> &str {
     let parts = text.split_once(['T', ' ']).filter(|(_, time)| time.starts_with("00:00"));
     parts.map_or(text, |(day, _)| day)
 }
@@ -285,7 +285,7 @@ fn without_midnight(text: &str) -> &str {
 /// `2026-03-02 00:00:00`. A date with slashes that starts with the day or the month is accepted only if one
 /// of the two cannot be a month.
 fn parse_informal_date(text: &str) -> Option<Day> {
-    let text = without_midnight(text);
+    let text = strip_midnight_time(text);
     if let Some(year_last) = year_last_date(text) {
         return if year_last.is_ambiguous() {
             None
@@ -300,7 +300,7 @@ fn parse_informal_date(text: &str) -> Option<Day> {
     let is_separator = |character: char| "-/., 年月日".contains(character);
     let parts: Vec<&str> = text.split(is_separator).filter(|part| !part.is_empty()).collect();
     let [first, second, third] = parts[..] else { return None };
-    if let Some((month, [day, year])) = named_month([first, second, third]) {
+    if let Some((month, [day, year])) = parse_date_with_month_name([first, second, third]) {
         return Day::parse(&format!("{year}-{month:02}-{day:0>2}"));
     }
     let (year, month, day) = if first.len() == 4 {
@@ -314,7 +314,7 @@ fn parse_informal_date(text: &str) -> Option<Day> {
 }
 
 /// Returns the month, day and year of a date such as `21 Dec 2026` or `December 21, 2026`.
-fn named_month([first, second, year]: [&str; 3]) -> Option<(usize, [&str; 2])> {
+fn parse_date_with_month_name([first, second, year]: [&str; 3]) -> Option<(usize, [&str; 2])> {
     const MONTH_NAMES: [&str; 12] =
         ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
     let month = |text: &str| {
@@ -452,7 +452,7 @@ mod tests {
         );
         // Another system may store an accent as a separate combining character.
         assert_eq!(parse_id("Jo\u{308}rg", &with_namespace), parse_id("J\u{f6}rg", &with_namespace));
-        let iban = values::iban_account("DE89370400440532013000").ok();
+        let iban = values::account_id_from_iban("DE89370400440532013000").ok();
         assert_eq!(parse_id("DE89 3704 0044 0532 0130 00", &PaymentFileRules::default()), iban);
     }
 }

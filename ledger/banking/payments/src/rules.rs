@@ -311,7 +311,7 @@ impl PaymentFileRules {
         if let Some(name) = self.csv.columns.keys().chain(self.every.keys()).find(|name| !is_field(name)) {
             return Err(RulesError::UnknownField(name.clone()));
         }
-        self.open_flags()?;
+        self.new_account_flags()?;
         self.cut_off_minutes()?;
         self.holiday_calendar()?;
         if let Some(above) = &self.release.above {
@@ -350,8 +350,8 @@ impl PaymentFileRules {
     }
 
     /// Returns the ids that earlier releases derived from an IBAN. Empty for any other name.
-    pub(crate) fn former_ids(&self, name: &str) -> Vec<u128> {
-        let namespace = self.namespace_uuid().filter(|_| values::lenient_iban(name).is_some());
+    pub(crate) fn legacy_iban_ids(&self, name: &str) -> Vec<u128> {
+        let namespace = self.namespace_uuid().filter(|_| values::lenient_iban_account_id(name).is_some());
         namespace.map(|namespace| legacy_ids(&namespace, &normalize_nfc(name))).unwrap_or_default()
     }
 
@@ -359,7 +359,7 @@ impl PaymentFileRules {
     ///
     /// # Errors
     /// Returns an error that names the first invalid flag.
-    pub(crate) fn open_flags(&self) -> Result<AccountFlags, RulesError> {
+    pub(crate) fn new_account_flags(&self) -> Result<AccountFlags, RulesError> {
         let mut flags = AccountFlags::NONE;
         for name in self.open.iter().flat_map(|open| &open.flags) {
             let disallowed = [AccountFlags::LINKED, AccountFlags::IMPORTED, AccountFlags::CLOSED];
@@ -449,7 +449,7 @@ impl PaymentFileRules {
 
     /// Returns the date of a timestamp as written, or in the bank's time zone if both the timestamp and the
     /// rules specify a zone.
-    pub(crate) fn day_of_instant(&self, text: &str) -> Option<Day> {
+    pub(crate) fn local_date_of_timestamp(&self, text: &str) -> Option<Day> {
         let written = Day::parse(text.get(..10)?)?;
         let has_zone = self.dates.zone.is_some() || self.dates.zone_hours != 0;
         let instant = text.parse::<Timestamp>().ok().filter(|_| has_zone);

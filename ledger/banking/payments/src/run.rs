@@ -15,18 +15,18 @@
 
 mod collect;
 
-use crate::booking_dates::{self, LateArrival};
+use crate::booking_dates::{self, LateSubmission};
 use crate::ids::FileIds;
 use crate::item::{AMOUNT_DUE_SENTINEL, ControlSum, FileElement, ItemOperation, ItemSource, PaymentItem};
 use crate::item_hash::hash_id;
 use crate::item_outcomes::OutcomeFile;
-use crate::ledger::{BatchLimits, ItemCommands, LedgerError, PaymentLedger, PendingOutcomes};
+use crate::ledger::{BatchLimits, ItemEventBatch, LedgerError, PaymentLedger, PendingOutcomes};
 use crate::outcome::{IsoStatus, ItemOutcome, ItemStatus};
 use crate::plan::ItemCommandBuilder;
 use crate::reason::{FileError, Reason};
 use crate::rules::{PastDatePolicy, PaymentFileRules, RulesError};
 use crate::throttle::Throttle;
-pub(crate) use collect::is_attempt;
+pub(crate) use collect::is_collection_attempt;
 use collect::is_insufficient_funds;
 use fen_book::loan::holidays::Holidays;
 use fen_book::loan::status::LoanStatus;
@@ -43,7 +43,7 @@ use std::{fmt, io};
 use tokio::time::Instant;
 
 /// The interval at which outcomes are synced and reported to the registry.
-const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+const PROGRESS_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An error that aborted a run.
 #[derive(Debug)]
@@ -100,7 +100,7 @@ pub struct FileRun<'a> {
     /// The date to use if the ledger has no business date.
     pub today: Day,
     /// The file's arrival, if it was after the cut-off time or on a non-business day.
-    pub late_arrival: Option<LateArrival>,
+    pub late_arrival: Option<LateSubmission>,
 }
 
 /// The result of a run.
@@ -150,7 +150,7 @@ impl ItemAction {
 }
 
 /// An item in an in-flight command.
-pub(crate) struct SentItem {
+pub(crate) struct InFlightItem {
     pub(crate) position: u64,
     pub(crate) item: PaymentItem,
     /// The id of the item's first attempt.
@@ -162,17 +162,17 @@ pub(crate) struct SentItem {
 /// An entry in a chunk.
 enum ChunkItem {
     /// The item is part of the command.
-    Requested(SentItem),
+    Requested(InFlightItem),
     /// The item had insufficient funds on an earlier day. The shortfall is collected after the command's
     /// reply arrives.
-    Retry(SentItem),
+    Retry(InFlightItem),
     /// The item was decided without a request. Holds its position, currency and outcome.
     Decided(u64, u32, ItemOutcome),
 }
 
 /// A command being built.
 #[derive(Default)]
-struct CommandDraft {
+struct CommandBuilder {
     entries: Vec<ChunkItem>,
     openings: Vec<Account>,
     /// Transfers sent ahead of the command, without waiting for their results.
@@ -181,7 +181,7 @@ struct CommandDraft {
     loan_operations: Vec<fen_book::loan::order::LoanOrder>,
 }
 
-impl CommandDraft {
+impl CommandBuilder {
     /// Returns whether the chunk should be sent. An atomic file is sent in one command.
     fn is_full(&self, acceptance: Acceptance, limits: BatchLimits) -> bool {
         let transfers_max = if acceptance == Acceptance::Whole { limits.chain } else { limits.transfers };
@@ -205,7 +205,7 @@ pub(crate) struct RunContext<'a, B: PaymentLedger + ?Sized> {
     spool: &'a mut OutcomeFile,
     pass: ItemAction,
     limits: BatchLimits,
-    chunk: CommandDraft,
+    chunk: CommandBuilder,
     in_flight: VecDeque<InFlightCommand<'a>>,
     pace: Throttle,
     progress: BatchProgress,
@@ -233,13 +233,13 @@ pub fn run<B: PaymentLedger + ?Sized>(
     let file = &job.entry.file;
     let today = business_date.and_then(|date| Day::from_number(date.get()));
     let today = today.unwrap_or_else(|| booking_dates::initial_business_date(file, job.rules, job.today));
-    let open_flags = job.rules.open_flags().map_err(RunError::Rules)?;
+    let new_account_flags = job.rules.new_account_flags().map_err(RunError::Rules)?;
     let planner = ItemCommandBuilder {
         rules: job.rules,
         ids: FileIds::from_key(file.key),
         today,
         has_business_date: business_date.is_some(),
-        open_flags,
+        new_account_flags,
     };
     let mut run = RunContext {
         books,
@@ -249,7 +249,7 @@ pub fn run<B: PaymentLedger + ?Sized>(
         pass: ItemAction::for_entry(job.entry),
         limits: books.batch_limits(),
         holidays: job.rules.holiday_calendar().map_err(RunError::Rules)?,
-        chunk: CommandDraft::default(),
+        chunk: CommandBuilder::default(),
         in_flight: VecDeque::new(),
         pace: Throttle::new(books.command_count()),
         progress: BatchProgress::default(),
@@ -316,7 +316,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             Some(error) => Some(ItemOutcome::rejected(error.reason)),
             None if is_duplicate => Some(ItemOutcome::rejected(Reason::EndToEndDuplicate)),
             None if self.state.is_decided() || self.has_ended() => None,
-            None => self.outcome_by_date(&item),
+            None => self.outcome_if_early_or_late(&item),
         };
         if let Some(outcome) = decided {
             self.chunk.entries.push(ChunkItem::Decided(position, item.ledger, outcome));
@@ -326,7 +326,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     }
 
     /// Returns the outcome implied by an item's date, if it is not yet due or is too late.
-    fn outcome_by_date(&mut self, item: &PaymentItem) -> Option<ItemOutcome> {
+    fn outcome_if_early_or_late(&mut self, item: &PaymentItem) -> Option<ItemOutcome> {
         let (requested, rejects_past) = (item.on?, self.job.rules.dates.past == PastDatePolicy::Refuse);
         let rolled = self.holidays.rolled(requested);
         // An item that only waits for the next business day is not late on that day.
@@ -359,7 +359,8 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             self.send()?;
         }
         self.chunk.openings.extend(self.planner.account_to_open(&item));
-        let sent_item = SentItem { id: self.planner.ids.item_id(&item, position), position, previous, item };
+        let sent_item =
+            InFlightItem { id: self.planner.ids.item_id(&item, position), position, previous, item };
         if previous.status == ItemStatus::Short {
             self.chunk.entries.push(ChunkItem::Retry(sent_item));
             return Ok(());
@@ -401,12 +402,12 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             }
         }
         if self.was_cancelled() || (self.has_ended() && !chunk.loan_operations.is_empty()) {
-            self.retain_applied(&mut chunk)?;
+            self.retain_already_applied_events(&mut chunk)?;
         }
         let work = if chunk.loan_operations.is_empty() {
-            ItemCommands::Transfers(chunk.transfers)
+            ItemEventBatch::Transfers(chunk.transfers)
         } else {
-            ItemCommands::Orders(chunk.loan_operations)
+            ItemEventBatch::Orders(chunk.loan_operations)
         };
         let has_work = chunk.entries.iter().any(|chunk_item| matches!(chunk_item, ChunkItem::Requested(_)));
         let books = self.books;
@@ -414,26 +415,26 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         let mut pre_holds = None;
         if !chunk.pre_holds.is_empty() {
             let openings = std::mem::take(&mut chunk.openings);
-            pre_holds = Some(books.send(openings, ItemCommands::Transfers(chunk.pre_holds))?);
+            pre_holds = Some(books.send(openings, ItemEventBatch::Transfers(chunk.pre_holds))?);
         }
         let sent: PendingOutcomes<'a> =
             if has_work { books.send(chunk.openings, work)? } else { Box::new(|| Ok(Vec::new())) };
         self.in_flight.push_back(InFlightCommand { entries: chunk.entries, pre_holds, sent });
         while self.in_flight.len() >= in_flight_max {
-            self.settle_one()?;
+            self.await_oldest_command()?;
         }
-        if self.last_report.elapsed() >= REPORT_INTERVAL {
+        if self.last_report.elapsed() >= PROGRESS_REPORT_INTERVAL {
             self.report_progress(Next::GoesOn)?;
         }
-        self.pace.pause_if_shared(|| books.command_count());
+        self.pace.pause_if_contended(|| books.command_count());
         Ok(())
     }
 
     /// Returns whether a file sent as one linked command was already applied by a run that died before
     /// storing the outcomes. Resending a chain whose transfers exist would be rejected.
-    fn recover_applied_chain(&self, chunk: &mut CommandDraft) -> Result<bool, RunError> {
+    fn recover_applied_chain(&self, chunk: &mut CommandBuilder) -> Result<bool, RunError> {
         let ids: Vec<u128> = chunk.transfers.iter().map(|transfer| transfer.id.get()).collect();
-        let done: Option<Vec<_>> = self.books.executed_at(&ids)?.into_iter().collect();
+        let done: Option<Vec<_>> = self.books.execution_timestamps(&ids)?.into_iter().collect();
         // If only some of the transfers exist, another client used their ids. The chain is then sent and
         // rejected.
         let Some(timestamps) = done.filter(|timestamps| !timestamps.is_empty()) else { return Ok(false) };
@@ -452,12 +453,12 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// For a finished file, resends only the events that the ledger already has, which return their original
     /// result. The others were rejected, or the file was cancelled before reaching them. They must not be
     /// re-evaluated today: unlike a transfer id, a loan event id is reusable after most rejections.
-    fn retain_applied(&self, chunk: &mut CommandDraft) -> Result<(), RunError> {
+    fn retain_already_applied_events(&self, chunk: &mut CommandBuilder) -> Result<(), RunError> {
         let requested_ids = chunk.entries.iter().filter_map(|chunk_item| match chunk_item {
             ChunkItem::Requested(requested_ids) => Some(requested_ids.id),
             ChunkItem::Retry(_) | ChunkItem::Decided(..) => None,
         });
-        let done = self.books.executed_at(&requested_ids.collect::<Vec<u128>>())?;
+        let done = self.books.execution_timestamps(&requested_ids.collect::<Vec<u128>>())?;
         chunk.openings.clear();
         let [mut operation_results, mut transfer_results] = [done.iter(), done.iter()];
         chunk.loan_operations.retain(|_| operation_results.next().is_some_and(Option::is_some));
@@ -491,7 +492,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     }
 
     /// Waits for the oldest in-flight command and stores the outcomes of its items.
-    fn settle_one(&mut self) -> Result<(), RunError> {
+    fn await_oldest_command(&mut self) -> Result<(), RunError> {
         let Some(InFlightCommand { entries, pre_holds, sent }) = self.in_flight.pop_front() else {
             return Ok(());
         };
@@ -530,7 +531,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
 
     fn resolve_item_outcome(
         &mut self,
-        sent_item: &SentItem,
+        sent_item: &InFlightItem,
         result: fen_book::Outcome<ItemStatus>,
         hold: Option<ItemStatus>,
     ) -> Result<ItemOutcome, RunError> {
@@ -578,7 +579,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// Returns the outcome of a repayment of the full amount due. The amount is read from the loan.
     fn due_repayment_outcome(
         &self,
-        sent_item: &SentItem,
+        sent_item: &InFlightItem,
         status: ItemStatus,
         timestamp: Timestamp,
     ) -> Result<ItemOutcome, RunError> {
@@ -632,7 +633,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             self.send()?;
         }
         while !self.in_flight.is_empty() {
-            self.settle_one()?;
+            self.await_oldest_command()?;
             on_progress(&self.progress);
         }
         let next = match self.next_due_on {

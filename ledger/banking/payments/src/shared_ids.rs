@@ -7,14 +7,14 @@
 //! release 0.3.0. **Limits.** Memory use grows with the number of ids that occur more than once in a file.
 
 use crate::item::{FileElement, ItemSource, PaymentFileFormat, PaymentItem};
-use crate::item_hash::{distinct_instruction_id, full_hash, hash_id};
+use crate::item_hash::{distinct_instruction_id, hash_all_item_ids, hash_id};
 use crate::reason::{FileError, ItemError, Reason};
 use fen_messages::message;
 use std::collections::HashSet;
 
 /// Returns the qualifier that distinguishes items with the same id: the instruction id and the block id. It
 /// is empty if the item has neither.
-pub(crate) fn id_qualifier(item: &PaymentItem, block: &str) -> String {
+pub(crate) fn repeated_id_qualifier(item: &PaymentItem, block: &str) -> String {
     let instruction = distinct_instruction_id(item);
     if instruction.is_empty() && block.is_empty() { String::new() } else { format!("{instruction}\0{block}") }
 }
@@ -30,7 +30,7 @@ pub(crate) struct RepeatedIdHashes {
 }
 
 /// An item source that marks each item whose id was used by an earlier item.
-pub(crate) struct DisambiguatingSource<S> {
+pub(crate) struct RepeatedIdMarkingSource<S> {
     source: S,
     shared: RepeatedIdHashes,
     seen: HashSet<String>,
@@ -38,7 +38,7 @@ pub(crate) struct DisambiguatingSource<S> {
     block: String,
 }
 
-impl<S: ItemSource> DisambiguatingSource<S> {
+impl<S: ItemSource> RepeatedIdMarkingSource<S> {
     pub(crate) fn new(source: S, shared: RepeatedIdHashes) -> Self {
         Self { source, shared, seen: HashSet::new(), seen_qualified: HashSet::new(), block: String::new() }
     }
@@ -48,9 +48,9 @@ impl<S: ItemSource> DisambiguatingSource<S> {
         if !self.shared.names.contains(&hash_id(&name)) {
             return;
         }
-        let suffix = id_qualifier(item, &self.block);
+        let suffix = repeated_id_qualifier(item, &self.block);
         let may_be_duplicate =
-            |duplicates: &HashSet<u64>| duplicates.contains(&full_hash(&name, item, &self.block));
+            |duplicates: &HashSet<u64>| duplicates.contains(&hash_all_item_ids(&name, item, &self.block));
         let is_duplicate = self.shared.duplicates.as_ref().is_none_or(may_be_duplicate)
             && !self.seen_qualified.insert(match &self.shared.duplicates {
                 Some(_) => format!("{name}\0{suffix}"),
@@ -68,7 +68,7 @@ impl<S: ItemSource> DisambiguatingSource<S> {
     }
 }
 
-impl<S: ItemSource> ItemSource for DisambiguatingSource<S> {
+impl<S: ItemSource> ItemSource for RepeatedIdMarkingSource<S> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         let mut element = self.source.next_element()?;
         match &mut element {
@@ -83,8 +83,8 @@ impl<S: ItemSource> ItemSource for DisambiguatingSource<S> {
         self.source.format()
     }
 
-    fn set_shared(&mut self, is_shared: bool) {
-        self.source.set_shared(is_shared);
+    fn set_cpu_contended(&mut self, is_contended: bool) {
+        self.source.set_cpu_contended(is_contended);
     }
 }
 
@@ -103,7 +103,7 @@ mod tests {
         let rules = PaymentFileRules::default();
         let names =
             validate_file(&mut open(SAMPLE_CSV.as_bytes(), &rules).unwrap(), &mut |_| {}).unwrap().shared_ids;
-        let mut source = DisambiguatingSource::new(
+        let mut source = RepeatedIdMarkingSource::new(
             open(SAMPLE_CSV.as_bytes(), &rules).unwrap(),
             RepeatedIdHashes { names, duplicates },
         );

@@ -113,7 +113,7 @@ pub fn register_standing_instructions(
         }
         // If an earlier call was interrupted before storing the texts, this call stores them.
         let is_stored =
-            status == BatchStatus::Exists && remittance_store.texts_for_instruction(name).is_some();
+            status == BatchStatus::Exists && remittance_store.remittance_for_instruction(name).is_some();
         if item.texts.is_some() && !is_stored {
             text_writer.append(&element, format)?;
         }
@@ -172,7 +172,7 @@ fn item_to_instruction(
 ///
 /// # Errors
 /// See [`RunError`]. Repeating the call resumes the work.
-pub fn register_due_files(
+pub fn register_due_instruction_files(
     books: &dyn PaymentLedger,
     file_store: &FileStore,
     remittance_store: &mut RemittanceStore,
@@ -226,9 +226,9 @@ fn register_file_for_day(
     // No instruction that needs approval was accepted, so the day's total needs none either.
     let file = BatchFile { needs_release: false, ..inspection?.file };
     let mut texts = |item: &PaymentItem| -> Option<PayerTexts> {
-        Some(remittance_store.texts_for_instruction(item.id_in_file()?)?.texts)
+        Some(remittance_store.remittance_for_instruction(item.id_in_file()?)?.texts)
     };
-    file_store.open_stored(&file)?.rewrite_texts(&mut texts)?;
+    file_store.open_stored(&file)?.rewrite_remittance_texts(&mut texts)?;
     let reply = books.registry(&BatchOrder::Enter(Box::new(file)))?;
     let status = reply.outcome.status;
     if matches!(status, BatchStatus::Created | BatchStatus::Exists) {

@@ -6,7 +6,7 @@
 //! and the payment's own id, so an erased text cannot be recovered from it.
 //!
 //! `texts` starts with its format version, followed by one record per block and item in file order, each
-//! prefixed with its length and crc32c. `texts.index` consists of sorted runs of `RUN_ENTRIES` entries. An
+//! prefixed with its length and crc32c. `texts.index` consists of sorted runs of `ENTRIES_PER_SORTED_RUN` entries. An
 //! entry holds the upper half of a payment's id (or of a key for the loan being repaid) and the record's
 //! offset. Memory use is therefore independent of file size. A lookup takes a few short reads, or a single
 //! read if a statement lists consecutive payments of one file.
@@ -21,15 +21,15 @@ mod nodes;
 mod search;
 mod store;
 
-pub use fen_connection::{TextNodes, TextsChunk};
+pub use fen_connection::{RemittanceChunk, RemittanceNodes};
 pub use instructions::RegistrationSummary;
 pub(crate) use instructions::{INITIATING_PARTY, InstructionTextWriter, is_instruction_key};
 pub use lookup::RemittanceStore;
-pub(crate) use nodes::{erase_on_nodes, replicate_texts};
+pub(crate) use nodes::{erase_texts_on_nodes, replicate_texts};
 pub use search::{SearchCursor, SearchTerms, TextSearchPage};
 pub(crate) use store::erase_payment_texts;
 
-use crate::encrypted::{self, PaymentFilePart};
+use crate::encrypted::{self, StorePartWriter};
 use crate::format;
 use crate::frame::{FrameReader, FrameWriter};
 use crate::ids::FileIds;
@@ -40,7 +40,7 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
 /// The number of entries in one sorted run of the index.
-const RUN_ENTRIES: usize = 1 << 16;
+const ENTRIES_PER_SORTED_RUN: usize = 1 << 16;
 
 /// The size of an index entry, in bytes.
 const ENTRY_BYTES: usize = 16;
@@ -53,7 +53,7 @@ const TAG_ITEM: u8 = 2;
 
 /// Takes the place of an absent qualifier when payment details follow. It is not valid UTF-8, so every release
 /// decodes it as no qualifier and derives the same payment id. Releases up to 0.3.0 ignore the details.
-const NO_QUALIFIER: [u8; 1] = [0xff];
+const ABSENT_QUALIFIER_MARKER: [u8; 1] = [0xff];
 
 /// The names of the store's two files in a payment file's directory.
 pub(crate) const FILE_NAMES: [&str; 2] = ["texts", "texts.index"];
@@ -130,8 +130,8 @@ impl<W: Write> RecordWriter<W> {
                 if let Some(qualifier) = &item.disambiguator {
                     frame.write_text(qualifier);
                 } else if has_details {
-                    frame.write_size(NO_QUALIFIER.len());
-                    frame.0.extend_from_slice(&NO_QUALIFIER);
+                    frame.write_size(ABSENT_QUALIFIER_MARKER.len());
+                    frame.0.extend_from_slice(&ABSENT_QUALIFIER_MARKER);
                 }
                 if has_details {
                     let PaymentDetails { mandate_id, creditor_id, ultimate_debtor, ultimate_creditor } =
@@ -157,7 +157,7 @@ impl<W: Write> RecordWriter<W> {
 }
 
 /// A stored record.
-enum TextRecord {
+enum RemittanceRecord {
     Block(RemittanceInfo),
     Item(ItemRecord),
 }
@@ -175,7 +175,7 @@ struct ItemRecord {
     info: RemittanceInfo,
 }
 
-fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
+fn decode_record(bytes: &[u8]) -> Option<RemittanceRecord> {
     let mut rest = FrameReader(bytes);
     match rest.read_byte()? {
         TAG_BLOCK => {
@@ -184,7 +184,7 @@ fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
             let party = Party { name: rest.read_text()?, account: rest.read_text()? };
             let mut texts = PayerTexts::default();
             *if is_collection { &mut texts.creditor } else { &mut texts.debtor } = party;
-            Some(TextRecord::Block(RemittanceInfo {
+            Some(RemittanceRecord::Block(RemittanceInfo {
                 block_id,
                 texts,
                 is_collection,
@@ -205,7 +205,7 @@ fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
             let details = PaymentDetails { mandate_id, creditor_id, ultimate_debtor, ultimate_creditor };
             let texts = PayerTexts { debtor, creditor, remittance, reference, details };
             let info = RemittanceInfo { end_to_end_id, instruction_id, texts, ..RemittanceInfo::default() };
-            Some(TextRecord::Item(ItemRecord { position, block_offset, loan, qualifier, info }))
+            Some(RemittanceRecord::Item(ItemRecord { position, block_offset, loan, qualifier, info }))
         }
         _ => None,
     }
@@ -219,7 +219,7 @@ impl ItemRecord {
 
     /// Returns the id of the first payment in the file with this end-to-end id. That id refers to all
     /// payments that share it.
-    fn first_id(&self, file_ids: FileIds) -> u128 {
+    fn first_payment_id(&self, file_ids: FileIds) -> u128 {
         self.id_with_qualifier(file_ids, None)
     }
 
@@ -248,7 +248,7 @@ fn upper_half(id: u128) -> u64 {
 pub(crate) fn build_text_index(directory: &Path, file_ids: FileIds) -> io::Result<()> {
     let [texts, index] = FILE_NAMES.map(|name| directory.join(name));
     let texts = encrypted::open(&texts)?;
-    let index = PaymentFilePart::create(&index)?;
+    let index = StorePartWriter::create(&index)?;
     let mut out = BufWriter::with_capacity(256 << 10, index.clone());
     let mut run: Vec<(u64, u64)> = Vec::new();
     let (mut offset, mut bytes) = (first_record_offset(&mut texts.reader_at(0))?, Vec::new());
@@ -256,10 +256,10 @@ pub(crate) fn build_text_index(directory: &Path, file_ids: FileIds) -> io::Resul
     loop {
         let mut header = [0; 8];
         let is_end = !try_read_exact(&mut texts, &mut header)?;
-        while run.len() >= RUN_ENTRIES || (is_end && !run.is_empty()) {
+        while run.len() >= ENTRIES_PER_SORTED_RUN || (is_end && !run.is_empty()) {
             run.sort_unstable();
             // An item has at most three entries. Any excess starts the next run.
-            let overflow = run.split_off(run.len().min(RUN_ENTRIES));
+            let overflow = run.split_off(run.len().min(ENTRIES_PER_SORTED_RUN));
             for (key, offset) in std::mem::replace(&mut run, overflow) {
                 out.write_all(&key.to_le_bytes())?;
                 out.write_all(&offset.to_le_bytes())?;
@@ -270,9 +270,11 @@ pub(crate) fn build_text_index(directory: &Path, file_ids: FileIds) -> io::Resul
         }
         bytes.resize(decode_record_length(header)?, 0);
         texts.read_exact(&mut bytes)?;
-        if let Some(TextRecord::Item(item)) = decode_record(&bytes) {
+        if let Some(RemittanceRecord::Item(item)) = decode_record(&bytes) {
             run.push((upper_half(item.id(file_ids)), offset));
-            run.extend(item.qualifier.is_some().then(|| (upper_half(item.first_id(file_ids)), offset)));
+            run.extend(
+                item.qualifier.is_some().then(|| (upper_half(item.first_payment_id(file_ids)), offset)),
+            );
             run.extend((item.loan != 0).then(|| (upper_half(loan_index_key(file_ids, item.loan)), offset)));
         }
         offset += 8 + u64::try_from(bytes.len()).unwrap_or_default();
@@ -315,7 +317,7 @@ fn decode_record_length(header: [u8; 8]) -> io::Result<usize> {
 
 #[cfg(test)]
 mod tests {
-    use super::store::FileTextStore;
+    use super::store::FileRemittanceStore;
     use super::*;
     use crate::item::PaymentBlock;
     use std::fs::File;
@@ -327,7 +329,7 @@ mod tests {
         let mut writer = RecordWriter::new(File::create(directory.path().join(FILE_NAMES[0])).unwrap());
         let block = PaymentBlock { id: "B".to_owned(), party: party("Payer"), ..PaymentBlock::default() };
         writer.append(&FileElement::Block(Box::new(block)), PaymentFileFormat::CreditTransfer(9)).unwrap();
-        let count = RUN_ENTRIES + 7;
+        let count = ENTRIES_PER_SORTED_RUN + 7;
         let item = |number: usize| {
             let remittance = vec![format!("rent {number}."), "more".to_owned()];
             let texts =
@@ -342,7 +344,7 @@ mod tests {
         writer.append(&FileElement::Item(repayment.clone()), PaymentFileFormat::CreditTransfer(9)).unwrap();
         writer.finish().unwrap();
         build_text_index(directory.path(), file_ids).unwrap();
-        let mut store = FileTextStore::open(directory.path(), file_ids).unwrap();
+        let mut store = FileRemittanceStore::open(directory.path(), file_ids).unwrap();
         for number in [0, 1, 2, 70, count - 1, 5] {
             let found = store.find_texts(file_ids.item_id(&item(number), 0)).unwrap().unwrap();
             assert_eq!(found.texts.remittance[0], format!("rent {number}."));
@@ -368,8 +370,9 @@ mod tests {
         // A part collected on a later day is matched to its item by loan and date.
         let part = FileIds::derive_id(file_ids.item_id(&repayment, 0), "2026-03-04 1");
         let day = |text| fen_terms::Day::parse(text).unwrap();
-        let collected =
-            |store: &mut FileTextStore, loan, on| store.find_collected(part, loan, day(on)).unwrap();
+        let collected = |store: &mut FileRemittanceStore, loan, on| {
+            store.find_texts_for_collection(part, loan, day(on)).unwrap()
+        };
         let found = collected(&mut store, 77, "2026-03-04").unwrap();
         assert_eq!(found.texts.remittance[0], format!("rent {count}."));
         assert_eq!(collected(&mut store, 77, "2026-03-05"), None);
@@ -405,7 +408,9 @@ mod tests {
             };
             let mut writer = RecordWriter::new(io::sink());
             writer.append(&FileElement::Item(item.clone()), PaymentFileFormat::DirectDebit(8)).unwrap();
-            let Some(TextRecord::Item(record)) = decode_record(&writer.bytes) else { panic!("not an item") };
+            let Some(RemittanceRecord::Item(record)) = decode_record(&writer.bytes) else {
+                panic!("not an item")
+            };
             assert_eq!(record.id(file_ids), file_ids.item_id(&item, 0));
             assert_eq!(record.info.texts.details, details);
         }

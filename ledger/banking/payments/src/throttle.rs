@@ -15,11 +15,11 @@ use tokio::time::Instant;
 /// How long after another client's payment further payments are expected.
 const CONTENTION_WINDOW: Duration = Duration::from_millis(100);
 /// In-flight limit while throttled: one command executing and the next one queued.
-const SHARED_IN_FLIGHT_MAX: usize = 2;
+const THROTTLED_IN_FLIGHT_MAX: usize = 2;
 /// Maximum pause between two commands.
-const PAUSE_MAX: Duration = Duration::from_millis(20);
+const THROTTLE_PAUSE_MAX: Duration = Duration::from_millis(20);
 /// Number of file elements read between two pauses.
-const ELEMENTS_PER_PAUSE: usize = 256;
+const FILE_ELEMENTS_BETWEEN_PAUSES: usize = 256;
 
 /// Runs work on a file on a separate low-priority thread, so that payments on the same machine get the CPUs
 /// first.
@@ -50,13 +50,13 @@ impl Throttle {
     /// Returns the in-flight limit. Called before a command is sent.
     pub(crate) fn in_flight_max(&mut self, commands: u64, capacity: BatchLimits) -> usize {
         self.observe_command_count(commands);
-        if self.is_shared() { SHARED_IN_FLIGHT_MAX } else { capacity.in_flight }
+        if self.is_contended() { THROTTLED_IN_FLIGHT_MAX } else { capacity.in_flight }
     }
 
     /// Called after a command. If there is other traffic, pauses for half the time that the command took.
-    pub(crate) fn pause_if_shared(&mut self, commands: impl Fn() -> u64) {
-        if self.is_shared() {
-            std::thread::sleep((self.since.elapsed() / 2).min(PAUSE_MAX));
+    pub(crate) fn pause_if_contended(&mut self, commands: impl Fn() -> u64) {
+        if self.is_contended() {
+            std::thread::sleep((self.since.elapsed() / 2).min(THROTTLE_PAUSE_MAX));
         }
         (self.commands, self.since) = (commands(), Instant::now());
     }
@@ -67,7 +67,7 @@ impl Throttle {
         }
     }
 
-    fn is_shared(&self) -> bool {
+    fn is_contended(&self) -> bool {
         self.last_other_command.is_some_and(|seen_at| seen_at.elapsed() < CONTENTION_WINDOW)
     }
 }
@@ -89,10 +89,10 @@ impl<'a, S: ItemSource> ThrottledSource<'a, S> {
 impl<S: ItemSource> ItemSource for ThrottledSource<'_, S> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         self.element_count += 1;
-        if self.element_count.is_multiple_of(ELEMENTS_PER_PAUSE) {
+        if self.element_count.is_multiple_of(FILE_ELEMENTS_BETWEEN_PAUSES) {
             self.throttle.observe_command_count((self.commands)());
-            self.source.set_shared(self.throttle.is_shared());
-            self.throttle.pause_if_shared(self.commands);
+            self.source.set_cpu_contended(self.throttle.is_contended());
+            self.throttle.pause_if_contended(self.commands);
         }
         self.source.next_element()
     }
@@ -132,11 +132,11 @@ mod tests {
                 "the file's own commands do not count as other traffic"
             );
             command_count += 1;
-            throttle.pause_if_shared(|| command_count);
+            throttle.pause_if_contended(|| command_count);
         }
-        assert_eq!(throttle.in_flight_max(command_count + 1, capacity), SHARED_IN_FLIGHT_MAX);
+        assert_eq!(throttle.in_flight_max(command_count + 1, capacity), THROTTLED_IN_FLIGHT_MAX);
         throttle.last_other_command = Instant::now().checked_sub(CONTENTION_WINDOW);
-        throttle.pause_if_shared(|| command_count + 1);
+        throttle.pause_if_contended(|| command_count + 1);
         assert_eq!(throttle.in_flight_max(command_count + 1, capacity), 12, "no other traffic since then");
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! An upload is removed as soon as it is submitted or rejected, or otherwise after [`UPLOAD_RETENTION`].
 
-use crate::encrypted::{self, PaymentFilePart, UPLOADS_DIR};
+use crate::encrypted::{self, StorePartWriter, UPLOADS_DIR};
 use std::fs::{self, File};
 use std::io::{self, Read, Write as _};
 use std::path::{Path, PathBuf};
@@ -34,7 +34,7 @@ impl UploadDirectory {
     pub fn store(&self, name: u128, bytes: &[u8]) -> io::Result<PathBuf> {
         fs::create_dir_all(&self.0)?;
         let path = self.path(name);
-        let mut part = PaymentFilePart::create(&path)?;
+        let mut part = StorePartWriter::create(&path)?;
         part.write_all(bytes).and_then(|()| part.finish())?;
         Ok(path)
     }

@@ -12,7 +12,7 @@ use uuid::Uuid;
 const AMOUNT_DIGITS_MAX: usize = 18;
 
 /// Returns whether an amount has more digits than ISO 20022 allows, ignoring leading and trailing zeros.
-fn is_too_long(minor: u128) -> bool {
+fn exceeds_iso_amount_digits(minor: u128) -> bool {
     let digits = minor.to_string();
     digits.trim_end_matches('0').len() > AMOUNT_DIGITS_MAX || minor >= 10_u128.pow(20)
 }
@@ -77,7 +77,7 @@ pub(crate) fn parse_decimal_amount(text: &str, currency: Currency) -> Result<u12
     if minor == 0 {
         return Err(ItemError::new(Reason::AmountZero, message!("error-amount-is-zero")));
     }
-    if is_too_long(minor) { Err(too_many_digits_error(text)) } else { Ok(minor) }
+    if exceeds_iso_amount_digits(minor) { Err(too_many_digits_error(text)) } else { Ok(minor) }
 }
 
 fn too_many_digits_error(text: &str) -> ItemError {
@@ -156,7 +156,7 @@ impl AmountSeparators {
         })?;
         match u128::try_from(minor) {
             Ok(0) => Err(ItemError::new(Reason::AmountZero, message!("error-amount-is-zero"))),
-            Ok(minor) if is_too_long(minor) => Err(too_many_digits_error(text)),
+            Ok(minor) if exceeds_iso_amount_digits(minor) => Err(too_many_digits_error(text)),
             Ok(minor) => Ok(minor),
             Err(_) => Err(ItemError::new(
                 Reason::AmountInvalid,
@@ -209,7 +209,7 @@ pub(crate) fn parse_currency(code: &str) -> Result<Currency, ItemError> {
 ///
 /// # Errors
 /// Returns AM03 if the currency is unknown.
-pub(crate) fn lenient_currency(text: &str) -> Result<Currency, ItemError> {
+pub(crate) fn parse_currency_or_alias(text: &str) -> Result<Currency, ItemError> {
     let code = canonical_name(text).to_uppercase();
     parse_currency(match code.as_str() {
         "RMB" | "人民币" | "人民币元" => "CNY",
@@ -235,7 +235,7 @@ pub fn parse_id(text: &str) -> Option<u128> {
 ///
 /// # Errors
 /// Returns AC01 if the text is not a valid IBAN.
-pub fn iban_account(text: &str) -> Result<u128, ItemError> {
+pub fn account_id_from_iban(text: &str) -> Result<u128, ItemError> {
     let invalid = |message: &str| {
         Err(ItemError::new(Reason::AccountIncorrect, format!("'{}' {message}", excerpt(text))))
     };
@@ -261,14 +261,14 @@ pub fn iban_account(text: &str) -> Result<u128, ItemError> {
 
 /// Returns the account id for a loosely formatted IBAN: in lower case, with any spaces or hyphens between
 /// groups, or prefixed with the word IBAN. Returns `None` if it is not valid.
-pub fn lenient_iban(text: &str) -> Option<u128> {
+pub fn lenient_iban_account_id(text: &str) -> Option<u128> {
     let normalized: String = text
         .chars()
         .filter(|character| !is_iban_separator(*character))
         .collect::<String>()
         .to_ascii_uppercase();
     let number = normalized.strip_prefix("IBAN").map_or(&*normalized, |rest| rest.trim_start_matches(':'));
-    iban_account(number).ok()
+    account_id_from_iban(number).ok()
 }
 
 /// Returns whether a character may separate the groups of an IBAN.
@@ -279,16 +279,16 @@ fn is_iban_separator(character: char) -> bool {
 
 /// Ids below this limit are numbers assigned by a bank, such as 19-digit account numbers. Hashes and UUIDs
 /// are larger.
-const ASSIGNED_ID_LIMIT: u128 = 10_u128.pow(30);
+const BANK_ASSIGNED_ID_LIMIT: u128 = 10_u128.pow(30);
 
 /// Formats an id for files and reports: bank-assigned numbers in decimal, and UUIDs and similar as 32
 /// hexadecimal digits. Both fit the 34 characters that ISO 20022 allows for an account.
 pub fn format_id(id: u128) -> String {
-    if id < ASSIGNED_ID_LIMIT { id.to_string() } else { format!("0x{id:032x}") }
+    if id < BANK_ASSIGNED_ID_LIMIT { id.to_string() } else { format!("0x{id:032x}") }
 }
 
 /// The prefix that imports added to an account name when deriving its id.
-const IMPORT_PREFIX: &str = "account\u{1f}";
+const LEGACY_IMPORT_ID_PREFIX: &str = "account\u{1f}";
 
 /// Returns the ids that earlier releases derived from an IBAN under a namespace: as typed, without spaces,
 /// and in groups of four.
@@ -297,7 +297,9 @@ pub(crate) fn legacy_ids(namespace: &Uuid, name: &str) -> Vec<u128> {
     let groups: Vec<String> = characters.chunks(4).map(|group| group.iter().collect()).collect();
     let spellings = [name.to_owned(), groups.concat(), groups.join(" ")];
     let id = |text: String| Uuid::new_v5(namespace, text.as_bytes()).as_u128();
-    let ids = spellings.into_iter().flat_map(|name| [id(name.clone()), id(format!("{IMPORT_PREFIX}{name}"))]);
+    let ids = spellings
+        .into_iter()
+        .flat_map(|name| [id(name.clone()), id(format!("{LEGACY_IMPORT_ID_PREFIX}{name}"))]);
     ids.collect()
 }
 
@@ -380,26 +382,28 @@ mod tests {
 
     #[test]
     fn iban_check_digits_are_validated() {
-        assert!(iban_account("DE89370400440532013000").is_ok());
-        assert!(iban_account("DE89370400440532013001").is_err());
-        assert!(iban_account("de89370400440532013000").is_err());
-        assert!(iban_account("DE89").is_err());
-        let account = iban_account("DE89370400440532013000").ok();
+        assert!(account_id_from_iban("DE89370400440532013000").is_ok());
+        assert!(account_id_from_iban("DE89370400440532013001").is_err());
+        assert!(account_id_from_iban("de89370400440532013000").is_err());
+        assert!(account_id_from_iban("DE89").is_err());
+        let account = account_id_from_iban("DE89370400440532013000").ok();
         for text in [
             "DE89 3704 0044 0532 0130 00",
             "de89\u{a0}3704\u{202f}0044\u{a0}0532\u{a0}0130\u{a0}00",
             "IBAN: DE89-3704-0044-0532-0130-00",
             "\u{feff}DE89370400440532013000\u{200b}",
         ] {
-            assert_eq!(lenient_iban(text), account, "{text}");
+            assert_eq!(lenient_iban_account_id(text), account, "{text}");
         }
-        assert_eq!(lenient_iban("DE89 3704 0044 0532 0130 01"), None);
+        assert_eq!(lenient_iban_account_id("DE89 3704 0044 0532 0130 01"), None);
     }
 
     #[test]
     fn ids_round_trip() {
         assert_eq!(format_id(6_222_020_200_012_345_678), "6222020200012345678");
-        for value in [0, 1, 999_999_999_999_999_999, ASSIGNED_ID_LIMIT - 1, ASSIGNED_ID_LIMIT, u128::MAX] {
+        for value in
+            [0, 1, 999_999_999_999_999_999, BANK_ASSIGNED_ID_LIMIT - 1, BANK_ASSIGNED_ID_LIMIT, u128::MAX]
+        {
             let text = format_id(value);
             assert!(text.len() <= 34);
             assert_eq!(parse_id(&text), Some(value));
@@ -414,7 +418,7 @@ mod tests {
         fn parsers_never_panic(text in ".{0,60}", decimals in 0_u8..6) {
             let _result = parse_scaled_decimal(&text, decimals);
             let _result = parse_id(&text);
-            let _result = iban_account(&text);
+            let _result = account_id_from_iban(&text);
         }
 
         #[test]

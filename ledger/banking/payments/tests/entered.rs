@@ -75,7 +75,7 @@ impl Bank {
 }
 
 #[test]
-fn file_entered_with_wrong_totals_pays_nothing() {
+fn file_registered_with_wrong_totals_pays_nothing() {
     let false_declarations: [fn(&mut BatchFile); 3] =
         [|file| file.sum = Amount::new(1), |file| file.items = 1, |file| file.ledger = LedgerCode::new(978)];
     for declare in false_declarations {

@@ -161,13 +161,13 @@ fn count_and_control_sum_must_match() {
 }
 
 /// An amount that requires currency exchange. The control sum includes it as written.
-const EQUIVALENT: &str = "<EqvtAmt><Amt Ccy=\"KWD\">1.001</Amt><CcyOfTrf>CNY</CcyOfTrf></EqvtAmt>";
+const EQUIVALENT_AMOUNT_XML: &str = "<EqvtAmt><Amt Ccy=\"KWD\">1.001</Amt><CcyOfTrf>CNY</CcyOfTrf></EqvtAmt>";
 
 #[test]
 fn item_error_rejects_only_that_item() {
     let both = credit_transfers("2", "22.001", &[transfer("a", "1.001"), transfer("b", "21")]);
     let unknown_currency = both.replacen("CNY", "CNX", 1);
-    let equivalent = both.replacen("<InstdAmt Ccy=\"CNY\">1.001</InstdAmt>", EQUIVALENT, 1);
+    let equivalent = both.replacen("<InstdAmt Ccy=\"CNY\">1.001</InstdAmt>", EQUIVALENT_AMOUNT_XML, 1);
     let cases = [
         (both, Reason::AmountInvalid),
         (unknown_currency, Reason::CurrencyNotAllowed),

@@ -156,7 +156,7 @@ fn contains(words: &WordGroups, word: &str) -> bool {
 /// Returns the longest legal form with which `words` begin, and its number of words.
 pub(crate) fn match_leading_legal_form(words: &[&str]) -> Option<(LegalForm, usize)> {
     type LegalFormPhrases = HashMap<&'static str, Vec<(LegalForm, Vec<&'static str>)>>;
-    static BY_FIRST_WORD: LazyLock<LegalFormPhrases> = LazyLock::new(|| {
+    static LEGAL_FORMS_BY_FIRST_WORD: LazyLock<LegalFormPhrases> = LazyLock::new(|| {
         let mut phrases = LegalFormPhrases::new();
         for (form, table) in LEGAL_FORMS {
             for phrase in table.split(',').map(|phrase| phrase.split_whitespace().collect::<Vec<_>>()) {
@@ -165,10 +165,11 @@ pub(crate) fn match_leading_legal_form(words: &[&str]) -> Option<(LegalForm, usi
         }
         phrases
     });
-    static TRAILING: WordGroups = LazyLock::new(|| parse_word_groups(TRAILING_LEGAL_FORMS));
-    let phrases = BY_FIRST_WORD.get(words.first()?)?.iter().filter(|(_, phrase)| words.starts_with(phrase));
+    static TRAILING_FORM_GROUPS: WordGroups = LazyLock::new(|| parse_word_groups(TRAILING_LEGAL_FORMS));
+    let phrases =
+        LEGAL_FORMS_BY_FIRST_WORD.get(words.first()?)?.iter().filter(|(_, phrase)| words.starts_with(phrase));
     let (form, phrase) = phrases.max_by_key(|(_, phrase)| phrase.len())?;
-    let is_misplaced = phrase.len() == 1 && words.len() > 1 && contains(&TRAILING, phrase[0]);
+    let is_misplaced = phrase.len() == 1 && words.len() > 1 && contains(&TRAILING_FORM_GROUPS, phrase[0]);
     (!is_misplaced).then_some((*form, phrase.len()))
 }
 
@@ -226,32 +227,36 @@ pub(crate) fn is_optional_business_word(business_word: &str) -> bool {
 
 /// A set of words that can replace each other, named by its first word.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(crate) enum VariantGroup {
+pub(crate) enum SynonymGroup {
     Personal(&'static str),
     Business(&'static str),
 }
 
 /// Returns the group to which a word belongs. Other transliterations of a listed word are found by their sound, unless
 /// it is so short that different words share it.
-pub(crate) fn variant_group(word: &str, sound: &[u8]) -> Option<VariantGroup> {
+pub(crate) fn synonym_group(word: &str, sound: &[u8]) -> Option<SynonymGroup> {
     static VARIANTS: WordGroups = LazyLock::new(|| parse_word_groups(NAME_VARIANTS));
-    fn group_by_exact_word(word: &str) -> Option<VariantGroup> {
-        let personal = || VARIANTS.get(word).copied().map(VariantGroup::Personal);
-        canonical_business_word(word).map(VariantGroup::Business).or_else(personal)
+    fn synonym_group_of_exact_word(word: &str) -> Option<SynonymGroup> {
+        let personal = || VARIANTS.get(word).copied().map(SynonymGroup::Personal);
+        canonical_business_word(word).map(SynonymGroup::Business).or_else(personal)
     }
-    static BY_SOUND: LazyLock<HashMap<Vec<u8>, VariantGroup>> = LazyLock::new(|| {
+    static GROUPS_BY_PHONETIC_FORM: LazyLock<HashMap<Vec<u8>, SynonymGroup>> = LazyLock::new(|| {
         // The tables' order decides between groups with a common sound.
         let words =
             [BUSINESS_WORDS, NAME_VARIANTS].into_iter().flat_map(|table| table.split([' ', ',', '\n']));
-        let sounds = words.filter_map(|word| Some((phonetic_form(word, false), group_by_exact_word(word)?)));
+        let sounds =
+            words.filter_map(|word| Some((phonetic_form(word, false), synonym_group_of_exact_word(word)?)));
         sounds.filter(|(sound, _)| sound.len() >= 5).collect()
     });
-    group_by_exact_word(word).or_else(|| BY_SOUND.get(sound).copied())
+    synonym_group_of_exact_word(word).or_else(|| GROUPS_BY_PHONETIC_FORM.get(sound).copied())
 }
 
 /// Returns the digits of a number that is written as a word or in Roman numerals.
 pub(crate) fn number_word_digits(word: &str, is_organisation: bool) -> Option<&'static str> {
-    static CLEAR: WordGroups = LazyLock::new(|| parse_word_groups(NUMBER_SPELLINGS));
-    static AMBIGUOUS: WordGroups = LazyLock::new(|| parse_word_groups(AMBIGUOUS_ROMAN_NUMERALS));
-    CLEAR.get(word).or_else(|| AMBIGUOUS.get(word).filter(|_| is_organisation)).copied()
+    static UNAMBIGUOUS_NUMBER_WORDS: WordGroups = LazyLock::new(|| parse_word_groups(NUMBER_SPELLINGS));
+    static AMBIGUOUS_NUMBER_WORDS: WordGroups = LazyLock::new(|| parse_word_groups(AMBIGUOUS_ROMAN_NUMERALS));
+    UNAMBIGUOUS_NUMBER_WORDS
+        .get(word)
+        .or_else(|| AMBIGUOUS_NUMBER_WORDS.get(word).filter(|_| is_organisation))
+        .copied()
 }

@@ -5,26 +5,26 @@
 //! one side has two marked significant words, if neither has an unmarked one, if their words begin with the same letters,
 //! or if an initial can stand for a word. No other pair reaches [`MATCH_SCORE_MIN`](crate::MATCH_SCORE_MIN).
 
-use crate::dictionary::VariantGroup;
+use crate::dictionary::SynonymGroup;
 use crate::matcher::span_similarity;
 use crate::name::{PreparedName, WordSpan};
-use crate::spelling::{SoundSketch, hash_letters};
+use crate::spelling::{PhoneticPrefilter, hash_letters};
 use std::collections::HashMap;
 
 /// The number of words after which a [`NameSearchCache`] forgets them, which bounds its size.
-const REMEMBERED_WORDS_MAX: usize = 250_000;
+const CACHED_WORDS_MAX: usize = 250_000;
 /// Longer joined words rarely recur, and few listed spans have their keys.
-const REMEMBERED_JOINED_LETTERS_MAX: usize = 10;
+const CACHED_JOINED_WORD_LENGTH_MAX: usize = 10;
 
 /// A spelling that occurs in the lists.
-struct IndexedSpan {
+struct IndexedWordSpan {
     span: WordSpan,
     /// The position of each name that has it, with the words that it covers there.
     occurrences: Vec<(usize, u32)>,
 }
 
 /// Positions in the table of spans, by key. The sketches rule out most of them without a visit to the table.
-type SpansByKey = HashMap<u64, Vec<(usize, SoundSketch)>>;
+type WordSpansByKey = HashMap<u64, Vec<(usize, PhoneticPrefilter)>>;
 
 /// The features of a name that select candidates. It is small, so that a search stays in the CPU's cache.
 #[derive(Clone, Copy)]
@@ -77,10 +77,10 @@ pub(crate) struct NameSearchCache {
 #[derive(Default)]
 pub(crate) struct NameIndex {
     outlines: Vec<NameCandidateFeatures>,
-    spans: Vec<IndexedSpan>,
-    by_variant_group: HashMap<VariantGroup, Vec<usize>>,
-    single_by_key: SpansByKey,
-    joined_by_key: SpansByKey,
+    spans: Vec<IndexedWordSpan>,
+    by_variant_group: HashMap<SynonymGroup, Vec<usize>>,
+    single_by_key: WordSpansByKey,
+    joined_by_key: WordSpansByKey,
     joined_by_text: HashMap<u64, Vec<usize>>,
 }
 
@@ -111,17 +111,17 @@ impl NameIndex {
             &mut self.joined_by_key
         };
         for key in span.spelling.keys() {
-            by_key.entry(*key).or_default().push((position, span.spelling.sound_sketch()));
+            by_key.entry(*key).or_default().push((position, span.spelling.phonetic_prefilter()));
         }
-        if let Some(group) = span.variant_group {
+        if let Some(group) = span.synonym_group {
             self.by_variant_group.entry(group).or_default().push(position);
         }
-        self.spans.push(IndexedSpan { span: span.clone(), occurrences: Vec::new() });
+        self.spans.push(IndexedWordSpan { span: span.clone(), occurrences: Vec::new() });
         position
     }
 
     fn similar_spans(&self, span: &WordSpan) -> Vec<usize> {
-        let variants = span.variant_group.and_then(|group| self.by_variant_group.get(&group));
+        let variants = span.synonym_group.and_then(|group| self.by_variant_group.get(&group));
         let mut found = variants.cloned().unwrap_or_default();
         let tables = [&self.single_by_key, &self.joined_by_key];
         for table in &tables[..=usize::from(span.words.is_power_of_two())] {
@@ -160,12 +160,12 @@ impl NameIndex {
                     (*own, *theirs) = (*own | span.words, *theirs | words);
                 }
             };
-            if !is_single && span.spelling.text.len() > REMEMBERED_JOINED_LETTERS_MAX {
+            if !is_single && span.spelling.text.len() > CACHED_JOINED_WORD_LENGTH_MAX {
                 mark(&self.similar_spans(span));
             } else if let Some(similar) = remembered.get(&span.spelling.text) {
                 mark(similar);
             } else {
-                if remembered.len() == REMEMBERED_WORDS_MAX {
+                if remembered.len() == CACHED_WORDS_MAX {
                     remembered.clear();
                 }
                 mark(remembered.entry(span.spelling.text.clone()).or_insert(self.similar_spans(span)));

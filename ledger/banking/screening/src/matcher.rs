@@ -4,14 +4,14 @@
 //! numbers and for incompatible legal forms. A word that only one name has is a middle name or a patronymic and
 //! costs little. If both names have such a word, they contradict each other.
 
-use crate::dictionary::{LegalForm, VariantGroup};
+use crate::dictionary::{LegalForm, SynonymGroup};
 use crate::name::{PreparedName, WordRole, WordSpan};
-use crate::spelling::EQUAL_SIMILARITY;
+use crate::spelling::IDENTICAL_WORD_SIMILARITY;
 use serde::Serialize;
 use std::cmp::Reverse;
 
 /// The score of names that are equal apart from case, accents, punctuation, titles and word order.
-pub const SCORE_MAX: u32 = EQUAL_SIMILARITY;
+pub const SCORE_MAX: u32 = IDENTICAL_WORD_SIMILARITY;
 /// The lowest score at which two names match.
 pub const MATCH_SCORE_MIN: u32 = 750;
 
@@ -28,7 +28,7 @@ const SHORT_NAME_SIMILARITY_MIN: u32 = 930;
 /// The deduction for words that one name writes apart and the other together.
 const JOINED_WORDS_PENALTY: u32 = 15;
 /// The penalty if each name has a word or a number that the other lacks.
-const CONTRADICTION_PENALTY: u32 = 450;
+const CONFLICTING_WORDS_PENALTY: u32 = 450;
 /// The penalty for a difference that makes a match unlikely by itself.
 const MAJOR_PENALTY: u32 = 300;
 /// The penalty for a middle name, an optional word or a generation that only one name has.
@@ -65,13 +65,13 @@ pub fn verify_payee(entered: &str, account_holder: &str) -> PayeeMatch {
 }
 
 fn are_variants(one: &WordSpan, other: &WordSpan) -> bool {
-    one.variant_group.is_some() && one.variant_group == other.variant_group
+    one.synonym_group.is_some() && one.synonym_group == other.synonym_group
 }
 
 /// Returns whether one word can be a typing error for the other, which is unlikely if both are well known.
 fn may_be_mistyped(one: &WordSpan, other: &WordSpan) -> bool {
     let is_known = |span: &WordSpan| {
-        span.is_common_name || matches!(span.variant_group, Some(VariantGroup::Business(_)))
+        span.is_common_name || matches!(span.synonym_group, Some(SynonymGroup::Business(_)))
     };
     !(is_known(one) && is_known(other))
 }
@@ -79,11 +79,12 @@ fn may_be_mistyped(one: &WordSpan, other: &WordSpan) -> bool {
 /// Returns the similarity of two spans, unless they are different words. Initials are not considered.
 pub(crate) fn span_similarity(one: &WordSpan, other: &WordSpan) -> Option<u32> {
     if !one.words.is_power_of_two() && !other.words.is_power_of_two() {
-        return (one.spelling.text == other.spelling.text).then_some(EQUAL_SIMILARITY - JOINED_WORDS_PENALTY);
+        return (one.spelling.text == other.spelling.text)
+            .then_some(IDENTICAL_WORD_SIMILARITY - JOINED_WORDS_PENALTY);
     }
-    let as_variants = one.variant_group.filter(|_| are_variants(one, other)).map(|group| match group {
-        VariantGroup::Personal(_) => VARIANT_SIMILARITY,
-        VariantGroup::Business(_) => TRANSLATION_SIMILARITY,
+    let as_variants = one.synonym_group.filter(|_| are_variants(one, other)).map(|group| match group {
+        SynonymGroup::Personal(_) => VARIANT_SIMILARITY,
+        SynonymGroup::Business(_) => TRANSLATION_SIMILARITY,
     });
     let similarity =
         one.spelling.similarity(&other.spelling, may_be_mistyped(one, other)).max(as_variants)?;
@@ -179,11 +180,11 @@ impl WordPairing {
     }
 
     /// Pairs one word of each name that may be a typing error, if the rest of the names is strong evidence.
-    fn add_mistyped_word(&mut self, names: [&PreparedName; 2]) {
+    fn pair_mistyped_word(&mut self, names: [&PreparedName; 2]) {
         // One equal word is enough for a misspelling of a known name.
         let is_half_equal = names.iter().all(|name| name.roles.len() == 2)
-            && self.weighted_similarity == EQUAL_SIMILARITY * self.weight;
-        let is_known = |span: &WordSpan| span.is_common_name || span.variant_group.is_some();
+            && self.weighted_similarity == IDENTICAL_WORD_SIMILARITY * self.weight;
+        let is_known = |span: &WordSpan| span.is_common_name || span.synonym_group.is_some();
         let shared = |side: usize| names[side].significant_word_count(self.paired[side]);
         let only_unpaired = |side: usize| {
             let unpaired = names[side].significant & !self.paired[side];
@@ -262,18 +263,18 @@ fn unpaired_word_penalty(names: [&PreparedName; 2], paired: [u32; 2]) -> u32 {
             && names[side].words().iter().any(is_other)
     };
     let is_contradiction = (has_more(0) && has_more(1)) || has_other_syllable(0) || has_other_syllable(1);
-    unpaired - discount + if is_contradiction { CONTRADICTION_PENALTY } else { 0 }
+    unpaired - discount + if is_contradiction { CONFLICTING_WORDS_PENALTY } else { 0 }
 }
 
 /// Returns the penalty for different numbers, legal forms and Chinese characters.
-fn attribute_penalty([one, other]: [&PreparedName; 2]) -> u32 {
+fn attribute_mismatch_penalty([one, other]: [&PreparedName; 2]) -> u32 {
     let is_person =
         |name: &PreparedName| !name.is_organisation && name.roles.len() > 1 && name.words()[0].is_common_name;
     let is_generation =
         |number: &String| ["jr", "sr"].contains(&&**number) || (is_person(one) && is_person(other));
     let numbers = match (one.numbers.is_empty(), other.numbers.is_empty()) {
         _ if one.numbers == other.numbers => 0,
-        (false, false) => CONTRADICTION_PENALTY,
+        (false, false) => CONFLICTING_WORDS_PENALTY,
         _ if one.numbers.iter().chain(&other.numbers).all(is_generation) => MINOR_PENALTY,
         _ => MAJOR_PENALTY,
     };
@@ -298,7 +299,7 @@ fn pairing_score(names: [&PreparedName; 2], mut pairing: WordPairing) -> u32 {
     if pairing.weight == 0 || !has_evidence(0) || !has_evidence(1) {
         return 0;
     }
-    pairing.add_mistyped_word(names);
+    pairing.pair_mistyped_word(names);
     if !names[0].is_organisation && !names[1].is_organisation {
         pairing.pair_initials(names, 0);
         pairing.pair_initials(names, 1);
@@ -307,7 +308,7 @@ fn pairing_score(names: [&PreparedName; 2], mut pairing: WordPairing) -> u32 {
     let is_short = |name: &PreparedName| matches!(name.words(), [word] if word.spelling.text.len() < 8 && !word.spelling.lacks_vowels);
     let is_weak = similarity < SHORT_NAME_SIMILARITY_MIN && names.into_iter().all(is_short);
     let penalty = unpaired_word_penalty(names, pairing.paired)
-        + attribute_penalty(names)
+        + attribute_mismatch_penalty(names)
         + if is_weak { MAJOR_PENALTY } else { 0 };
     similarity.saturating_sub(penalty)
 }

@@ -1,6 +1,6 @@
 //! Prepares a name's words for comparison, and sets its titles, legal forms and numbers apart.
 
-use crate::dictionary::{self, LegalForm, VariantGroup};
+use crate::dictionary::{self, LegalForm, SynonymGroup};
 use crate::spelling::Spelling;
 use crate::words::{RawWord, WORDS_MAX, is_ideograph, split_into_words};
 
@@ -26,7 +26,7 @@ pub(crate) struct WordSpan {
     pub(crate) words: u32,
     pub(crate) spelling: Spelling,
     /// The word's nicknames, national variants, abbreviations or translations.
-    pub(crate) variant_group: Option<VariantGroup>,
+    pub(crate) synonym_group: Option<SynonymGroup>,
     pub(crate) is_common_name: bool,
     is_dotted: bool,
 }
@@ -149,11 +149,11 @@ fn build_word_spans(words: &[RawWord]) -> Vec<WordSpan> {
             let text: String = joined.iter().map(|word| word.text.as_str()).collect();
             let spelling = Spelling::new(text, joined.iter().any(|word| word.lacks_vowels), length > 1);
             let sound = if spelling.lacks_vowels { &[] } else { spelling.sound.as_slice() };
-            let variant_group =
-                if length == 1 { dictionary::variant_group(&spelling.text, sound) } else { None };
+            let synonym_group =
+                if length == 1 { dictionary::synonym_group(&spelling.text, sound) } else { None };
             let is_common_name = length == 1 && dictionary::is_common_name(&spelling.text);
             let (words, is_dotted) = (((1 << length) - 1) << first, joined[0].is_dotted);
-            spans.push(WordSpan { words, spelling, variant_group, is_common_name, is_dotted });
+            spans.push(WordSpan { words, spelling, synonym_group, is_common_name, is_dotted });
         }
     }
     spans

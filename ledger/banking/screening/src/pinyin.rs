@@ -1,7 +1,7 @@
 //! Recognises Hanyu Pinyin, in which Chinese names that differ by one letter are different names.
 
 /// Returns the finals that can follow an initial. Syllables that do not occur in names are left out.
-fn finals_after(initial: &str) -> &'static [&'static str] {
+fn pinyin_finals_for_initial(initial: &str) -> &'static [&'static str] {
     match initial {
         "b" | "p" | "m" => &[
             "a", "ai", "an", "ang", "ao", "ei", "en", "eng", "i", "ian", "iao", "ie", "in", "ing", "o", "ou",
@@ -37,7 +37,10 @@ fn remainders_after_first_syllable(word: &str) -> impl Iterator<Item = &str> {
     let length = if matches!(word.as_bytes(), [b'z' | b'c' | b's', b'h', ..]) { 2 } else { 1 };
     let (initial, rest) = word.split_at_checked(length).unwrap_or_default();
     let can_follow = move |ending: &&&str| ending.as_bytes().first() == rest.as_bytes().first();
-    finals_after(initial).iter().filter(can_follow).filter_map(move |ending| rest.strip_prefix(*ending))
+    pinyin_finals_for_initial(initial)
+        .iter()
+        .filter(can_follow)
+        .filter_map(move |ending| rest.strip_prefix(*ending))
 }
 
 /// Returns whether a word consists of one or two syllables.

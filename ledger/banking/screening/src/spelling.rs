@@ -14,17 +14,17 @@ use crate::pinyin::is_pinyin;
 use std::sync::LazyLock;
 
 /// The similarity of equal words.
-pub(crate) const EQUAL_SIMILARITY: u32 = 1_000;
+pub(crate) const IDENTICAL_WORD_SIMILARITY: u32 = 1_000;
 /// The similarity of words that differ only by convention, such as Chaikovsky and Tschaikowski.
 const SAME_SOUND_SIMILARITY: u32 = 960;
 /// The similarity of words with equal consonants, if one was written without vowels.
 const SAME_CONSONANTS_SIMILARITY: u32 = 900;
 /// The length of the shortest word in which two letters may be swapped.
-const SWAPPED_LETTERS_MIN: usize = 4;
+const TRANSPOSITION_WORD_LENGTH_MIN: usize = 4;
 /// The largest distance that conventions explain, even between two common names.
-const CONVENTION_COST_MAX: u32 = 20;
+const SPELLING_VARIANT_COST_MAX: u32 = 20;
 /// The shortest skeleton that may differ by a consonant from that of a similar word.
-const FUZZY_SKELETON_MIN: usize = 4;
+const FUZZY_MATCH_CONSONANTS_MIN: usize = 4;
 
 /// Digraphs and their sounds, longest first. `S` is "sh", `C` is "ch", and `Z` is a sound between "d" and "z".
 const DIGRAPHS: [(&str, &str); 39] = [
@@ -80,7 +80,7 @@ pub(crate) struct Spelling {
     /// Whether the word can be one or two syllables of Hanyu Pinyin.
     pub(crate) is_pinyin: bool,
     pub(crate) sound: Vec<u8>,
-    shape: SoundShape,
+    shape: PhoneticSummary,
     /// The hashes of the skeletons of all readings, followed by those of the variants that lack one consonant.
     keys: Vec<u64>,
     skeleton_count: usize,
@@ -92,7 +92,7 @@ pub(crate) struct Spelling {
 
 /// A summary of a sound, from which a lower bound of the distance to another follows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct SoundShape {
+struct PhoneticSummary {
     length: u8,
     lacks_vowels: bool,
     /// The set of the sound's letters. Similar sounds, such as `s` and `S`, may share a bit.
@@ -103,8 +103,8 @@ struct SoundShape {
 
 /// A shape with the sound itself, if that is short. An index can test it without a visit to the word.
 #[derive(Clone, Copy)]
-pub(crate) struct SoundSketch {
-    shape: SoundShape,
+pub(crate) struct PhoneticPrefilter {
+    shape: PhoneticSummary,
     sound: [u8; 16],
 }
 
@@ -112,8 +112,8 @@ const fn letter_bit(letter: u8) -> u32 {
     1 << (letter % 32)
 }
 
-impl SoundShape {
-    fn from_sound(sound: &[u8], lacks_vowels: bool) -> Self {
+impl PhoneticSummary {
+    fn from_phonetic_form(sound: &[u8], lacks_vowels: bool) -> Self {
         static REPLACEMENTS: LazyLock<Vec<u32>> = LazyLock::new(|| {
             let replacements = |letter| {
                 (0..128).filter(move |other| substitution_cost(letter, *other) < TYPO_COST).map(letter_bit)
@@ -213,7 +213,7 @@ fn consonant_classes(letter: u8) -> &'static [u8] {
 }
 
 /// Visits the skeletons of a sound: one for each combination of the readings of its ambiguous letters.
-fn for_each_skeleton(sound: &[u8], mut visit: impl FnMut(&[u8])) {
+fn for_each_consonant_skeleton(sound: &[u8], mut visit: impl FnMut(&[u8])) {
     const AMBIGUOUS_LETTERS: [u8; 5] = *b"jCwZB";
     let counts = AMBIGUOUS_LETTERS
         .map(|letter| if sound.contains(&letter) { consonant_classes(letter).len() } else { 1 });
@@ -243,7 +243,7 @@ pub(crate) fn hash_letters<'a>(letters: impl IntoIterator<Item = &'a u8>) -> u64
 }
 
 /// Returns whether a word that is written without short vowels can be pronounced as `spoken`.
-fn can_be_read_as(written: &[u8], spoken: &[u8]) -> bool {
+fn matches_without_short_vowels(written: &[u8], spoken: &[u8]) -> bool {
     let readings = |letter: u8| -> &[u8] {
         match letter {
             b'a' => b"eiou",
@@ -299,9 +299,9 @@ impl Spelling {
                 keys.push(key);
             }
         };
-        for_each_skeleton(&sound, |skeleton| {
+        for_each_consonant_skeleton(&sound, |skeleton| {
             add(&mut keys, hash_letters(skeleton));
-            if !is_joined && skeleton.len() >= FUZZY_SKELETON_MIN {
+            if !is_joined && skeleton.len() >= FUZZY_MATCH_CONSONANTS_MIN {
                 let without =
                     |index: usize| hash_letters(skeleton[..index].iter().chain(&skeleton[index + 1..]));
                 shortened.extend((0..skeleton.len()).map(without));
@@ -312,12 +312,12 @@ impl Spelling {
             add(&mut keys, key);
         }
         let letters_key = text.bytes().fold(0, |sum: u64, letter| sum.wrapping_add(hash_letters(&[letter])));
-        if !is_joined && text.len() >= SWAPPED_LETTERS_MIN {
+        if !is_joined && text.len() >= TRANSPOSITION_WORD_LENGTH_MIN {
             add(&mut keys, letters_key);
         }
         let key_bits = keys.iter().fold(0, |bits, key| bits | 1 << (key % 64));
         let is_pinyin = !lacks_vowels && is_pinyin(&text);
-        let shape = SoundShape::from_sound(&sound, lacks_vowels);
+        let shape = PhoneticSummary::from_phonetic_form(&sound, lacks_vowels);
         Self { text, lacks_vowels, is_pinyin, sound, shape, keys, skeleton_count, letters_key, key_bits }
     }
 
@@ -326,15 +326,15 @@ impl Spelling {
         &self.keys
     }
 
-    pub(crate) fn sound_sketch(&self) -> SoundSketch {
-        SoundSketch {
+    pub(crate) fn phonetic_prefilter(&self) -> PhoneticPrefilter {
+        PhoneticPrefilter {
             shape: self.shape,
             sound: std::array::from_fn(|index| self.sound.get(index).copied().unwrap_or(0)),
         }
     }
 
     /// Returns `false` only if [`Self::similarity`] finds no similarity, or if another common key returns `true`.
-    pub(crate) fn may_be_similar(&self, key: u64, other: &SoundSketch) -> bool {
+    pub(crate) fn may_be_similar(&self, key: u64, other: &PhoneticPrefilter) -> bool {
         let is_close =
             |sound| weighted_edit_distance(&self.sound, sound, self.shape.cost_max(other.shape)).is_some();
         self.shape.may_be_similar(other.shape)
@@ -344,7 +344,7 @@ impl Spelling {
                 || other.sound.get(..usize::from(other.shape.length)).is_none_or(is_close))
     }
 
-    fn skeleton_keys(&self) -> &[u64] {
+    fn consonant_skeleton_keys(&self) -> &[u64] {
         &self.keys[..self.skeleton_count]
     }
 
@@ -355,7 +355,7 @@ impl Spelling {
         let ([a, b, rest @ ..], [c, d, other_rest @ ..]) = (&one[common..], &two[common..]) else {
             return false;
         };
-        common > 0 && one.len() >= SWAPPED_LETTERS_MIN && (a, b, rest) == (d, c, other_rest)
+        common > 0 && one.len() >= TRANSPOSITION_WORD_LENGTH_MIN && (a, b, rest) == (d, c, other_rest)
     }
 
     /// Returns whether two words of at least four letters differ by one edit of any kind after their first letter.
@@ -372,19 +372,21 @@ impl Spelling {
             })
     }
 
-    /// Returns the similarity of two words, up to [`EQUAL_SIMILARITY`], or `None` if they are different words.
+    /// Returns the similarity of two words, up to [`IDENTICAL_WORD_SIMILARITY`], or `None` if they are different words.
     pub(crate) fn similarity(&self, other: &Self, may_be_mistyped: bool) -> Option<u32> {
         if self.key_bits & other.key_bits == 0 {
             return None;
         }
         if self.text == other.text && self.lacks_vowels == other.lacks_vowels {
-            return Some(EQUAL_SIMILARITY);
+            return Some(IDENTICAL_WORD_SIMILARITY);
         }
         if self.lacks_vowels != other.lacks_vowels {
             let (written, spoken) = if self.lacks_vowels { (self, other) } else { (other, self) };
-            let is_shared =
-                self.skeleton_keys().iter().any(|skeleton| other.skeleton_keys().contains(skeleton));
-            return (is_shared && can_be_read_as(&written.sound, &spoken.sound))
+            let is_shared = self
+                .consonant_skeleton_keys()
+                .iter()
+                .any(|skeleton| other.consonant_skeleton_keys().contains(skeleton));
+            return (is_shared && matches_without_short_vowels(&written.sound, &spoken.sound))
                 .then_some(SAME_CONSONANTS_SIMILARITY);
         }
         if self.lacks_vowels {
@@ -404,7 +406,8 @@ impl Spelling {
         if may_be_swapped && self.has_letters_swapped(other) && self.shape.may_be_similar(other.shape) {
             return Some(SAME_SOUND_SIMILARITY - TRANSPOSITION_COST * 10 / length);
         }
-        let cost_max = if may_be_mistyped { self.shape.cost_max(other.shape) } else { CONVENTION_COST_MAX };
+        let cost_max =
+            if may_be_mistyped { self.shape.cost_max(other.shape) } else { SPELLING_VARIANT_COST_MAX };
         let cost = weighted_edit_distance(&self.sound, &other.sound, cost_max)?;
         (!differ_in_gender(&self.text, &other.text)).then(|| SAME_SOUND_SIMILARITY - cost * 10 / length)
     }

@@ -115,7 +115,7 @@ fn benchmark_screening(directory: &str) -> (Screener, Vec<String>) {
     (screener, names.lines().take(200).map(str::to_owned).collect())
 }
 
-fn screener_of_pairs() -> (Screener, Vec<String>) {
+fn screener_from_labelled_pairs() -> (Screener, Vec<String>) {
     let matches = read_pairs(EVALUATION_SETS[0].1).into_iter().filter(|(.., is_match)| *is_match);
     let pairs: Vec<_> = labelled_pairs().into_iter().chain(matches.step_by(3)).collect();
     let add_row = |list, (_, candidate, _): &(String, String, bool)| {
@@ -127,9 +127,9 @@ fn screener_of_pairs() -> (Screener, Vec<String>) {
 
 /// With `FEN_SCREENING_DATA`, this test uses the files in that directory and also measures the index.
 #[test]
-fn index_finds_what_comparing_all_entries_finds() {
+fn index_search_matches_exhaustive_search() {
     let (screener, mut queries) = std::env::var("FEN_SCREENING_DATA")
-        .map_or_else(|_| screener_of_pairs(), |directory| benchmark_screening(&directory));
+        .map_or_else(|_| screener_from_labelled_pairs(), |directory| benchmark_screening(&directory));
     // Also without the first word, and with the first word as an initial.
     for (first, rest) in queries.clone().iter().step_by(3).filter_map(|query| query.split_once(' ')) {
         queries.extend([rest.to_owned(), format!("{} {rest}", first.chars().next().unwrap())]);
@@ -140,7 +140,7 @@ fn index_finds_what_comparing_all_entries_finds() {
 }
 
 #[test]
-fn sketches_never_rule_out_similar_words() {
+fn phonetic_prefilter_never_rules_out_similar_words() {
     let words: Vec<_> = labelled_pairs()
         .iter()
         .flat_map(|(one, other, _)| [one, other])
@@ -164,7 +164,7 @@ fn sketches_never_rule_out_similar_words() {
             similar += 1;
             let mut common_keys = word.spelling.keys().iter().filter(|key| edited.keys().contains(key));
             assert!(
-                common_keys.any(|key| word.spelling.may_be_similar(*key, &edited.sound_sketch())),
+                common_keys.any(|key| word.spelling.may_be_similar(*key, &edited.phonetic_prefilter())),
                 "{} / {}",
                 word.spelling.text,
                 edited.text

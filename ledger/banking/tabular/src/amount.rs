@@ -14,7 +14,7 @@ use affix::AmountParts;
 use number::ParsedNumber;
 
 /// The largest amount, chosen so that the sum over the maximum number of rows in a file fits in an `i128`.
-const MINOR_MAX: i128 = 10_i128.pow(27);
+const AMOUNT_MINOR_UNITS_MAX: i128 = 10_i128.pow(27);
 
 /// The format of the amounts in a column.
 ///
@@ -56,11 +56,11 @@ impl AmountFormat {
     /// # Errors
     /// Returns an error if the text is not an amount, is ambiguous, or cannot be represented exactly.
     pub fn read(&self, text: &str) -> Result<i128, AmountError> {
-        self.read_parts(text).map_err(|kind| AmountError { text: excerpt(text), kind })
+        self.parse_minor_units(text).map_err(|kind| AmountError { text: excerpt(text), kind })
     }
 
-    fn read_parts(&self, text: &str) -> Result<i128, AmountErrorKind> {
-        let narrow = affix::normalize_width(text);
+    fn parse_minor_units(&self, text: &str) -> Result<i128, AmountErrorKind> {
+        let narrow = affix::to_half_width(text);
         let affixes = AmountParts::parse(&narrow)?;
         if affixes.mark.is_some() && !self.marks {
             return Err(AmountErrorKind::UnexpectedMarker);
@@ -73,7 +73,7 @@ impl AmountFormat {
     }
 
     /// Formats minor units with the configured thousands separator.
-    pub fn write_grouped(&self, minor: i128) -> String {
+    pub fn format_with_thousands_separator(&self, minor: i128) -> String {
         let plain = self.write(minor);
         let Some(thousands) = self.thousands else { return plain };
         let decimals = if self.decimals > 0 { usize::from(self.decimals) + 1 } else { 0 };
@@ -263,10 +263,13 @@ mod tests {
         for (minor, text) in
             [(-123_450, "-1.234,50"), (99_999, "999,99"), (-99_999, "-999,99"), (123_456_789, "1.234.567,89")]
         {
-            assert_eq!(DECIMAL_COMMA_FORMAT.write_grouped(minor), text);
+            assert_eq!(DECIMAL_COMMA_FORMAT.format_with_thousands_separator(minor), text);
         }
         assert_eq!(
-            (DECIMAL_POINT_FORMAT.write_grouped(123_450), NO_DECIMALS.write_grouped(-1_234)),
+            (
+                DECIMAL_POINT_FORMAT.format_with_thousands_separator(123_450),
+                NO_DECIMALS.format_with_thousands_separator(-1_234)
+            ),
             ("1234.50".into(), "-1234".into())
         );
     }
@@ -399,7 +402,7 @@ mod tests {
                 let format = AmountFormat { decimal: Some(decimal), ..AmountFormat::with_decimals(decimals) };
                 prop_assert_eq!(format.read(&format.write(minor)), Ok(minor));
                 let grouped = AmountFormat { thousands: Some(if decimal == '.' { ',' } else { '.' }), ..format };
-                prop_assert_eq!(grouped.read(&grouped.write_grouped(minor)), Ok(minor));
+                prop_assert_eq!(grouped.read(&grouped.format_with_thousands_separator(minor)), Ok(minor));
             }
         }
     }

@@ -7,7 +7,7 @@
 //! | parse an amount into integer minor units | [`AmountFormat::read`] |
 //! | detect a file's decimal separator | [`SeparatorDetector`] |
 //! | read CSV rows, skipping titles and other lines around them | [`TableReader`] |
-//! | escape untrusted text for a CSV opened in a spreadsheet | [`as_text_cell`] |
+//! | escape untrusted text for a CSV opened in a spreadsheet | [`escape_formula_cell`] |
 //! | compare names as a user would | [`same_name`], [`canonical_name`] |
 //! | normalise text before deriving a stable id from it | [`normalize_preserving_case`], [`parse_formatted_integer`], [`strip_leading_zeros`], [`is_scientific_notation`] |
 //! | read settings and other hand-written text | [`read_document`], [`from_toml`], [`confusable_hint`] |
@@ -46,6 +46,6 @@ pub use name::{canonical_name, is_total_label, normalize_preserving_case, same_n
 pub use number::{
     IntegerFormat, is_scientific_notation, pad_with_zeros, parse_formatted_integer, strip_leading_zeros,
 };
-pub use spreadsheet::as_text_cell;
+pub use spreadsheet::escape_formula_cell;
 pub use table::{AmbiguousColumnError, HeaderRow, TableConfig, TableError, TableReader, TableRow};
 pub use text::{EncodingError, NotTextError, TextEncoding, TextReader};

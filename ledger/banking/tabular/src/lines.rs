@@ -11,12 +11,12 @@ use std::io::{self, Read};
 /// Counts line endings as editors do: `\n`, `\r\n`, a lone `\r`, and the `\r\r\n` of text that was converted
 /// twice.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LineCount {
+pub(crate) struct LineCounter {
     line: u64,
     carriage_returns: u64,
 }
 
-impl LineCount {
+impl LineCounter {
     /// Starts counting at the beginning of this 1-based line.
     pub(crate) fn starting_at(line: u64) -> Self {
         Self { line, carriage_returns: 0 }
@@ -59,9 +59,9 @@ pub(crate) const BUFFER_BYTES: usize = 64 << 10;
 pub(crate) struct RowTooLong(pub(crate) usize);
 
 /// A reader adapter that records where lines start.
-pub(crate) struct CountedLines<R> {
+pub(crate) struct LineTrackingReader<R> {
     reader: R,
-    count: LineCount,
+    count: LineCounter,
     /// The offset and number of each non-empty line that has started and has not been looked up yet.
     line_starts: VecDeque<(u64, u64)>,
     offset: u64,
@@ -74,11 +74,11 @@ pub(crate) struct CountedLines<R> {
     record_offset: u64,
 }
 
-impl<R> CountedLines<R> {
+impl<R> LineTrackingReader<R> {
     pub(crate) fn new(reader: R, line: u64, row_bytes_max: usize) -> Self {
         Self {
             reader,
-            count: LineCount::starting_at(line),
+            count: LineCounter::starting_at(line),
             line_starts: VecDeque::new(),
             offset: 0,
             is_between_lines: true,
@@ -111,7 +111,7 @@ impl<R> CountedLines<R> {
         self.retained.get(index(from)..index(to)).unwrap_or_default()
     }
 
-    fn append_retained(&mut self, text: &[u8]) {
+    fn append_to_record_buffer(&mut self, text: &[u8]) {
         let consumed =
             usize::try_from(self.record_offset.saturating_sub(self.retained_offset)).unwrap_or(usize::MAX);
         let consumed = consumed.min(self.retained.len());
@@ -151,14 +151,14 @@ impl<R> CountedLines<R> {
     }
 }
 
-impl<R: Read> Read for CountedLines<R> {
+impl<R: Read> Read for LineTrackingReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.since_record > self.row_bytes_max.saturating_add(BUFFER_BYTES) {
             return Err(io::Error::new(io::ErrorKind::InvalidData, RowTooLong(self.row_bytes_max)));
         }
         let size = self.reader.read(buffer)?;
         self.since_record += size;
-        self.append_retained(&buffer[..size]);
+        self.append_to_record_buffer(&buffer[..size]);
         self.record_line_starts(&buffer[..size]);
         Ok(size)
     }
@@ -172,13 +172,13 @@ mod tests {
     fn line_numbers_match_an_editor() {
         let text = b"a\r\nb\r\r\n\r\nc\rd\n\ne";
         for chunk_size in 1..text.len() {
-            let mut lines = CountedLines::new(&text[..], 1, 100);
+            let mut lines = LineTrackingReader::new(&text[..], 1, 100);
             let mut buffer = vec![0; chunk_size];
             while lines.read(&mut buffer).unwrap() > 0 {}
             let numbers: Vec<u64> = lines.line_starts.iter().map(|(_, line)| *line).collect();
             assert_eq!(numbers, [1, 2, 4, 5, 7], "read {chunk_size} bytes at a time");
             assert!(lines.is_truncated_at(text.len() as u64));
-            let mut count = LineCount::starting_at(1);
+            let mut count = LineCounter::starting_at(1);
             assert_eq!(text.chunks(chunk_size).map(|chunk| count.advance(chunk)).last(), Some(7));
         }
     }

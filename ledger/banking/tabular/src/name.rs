@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn tidy_unifies_only_identical_looking_text() {
+    fn case_preserving_normalization_merges_only_lookalike_text() {
         for (text, plain) in [
             ("Ba\u{308}cker", "Bäcker"),
             ("DE89\u{a0}3704\u{202f}0044", "DE89 3704 0044"),
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn folding_is_idempotent() {
+    fn canonical_name_is_idempotent() {
         for text in ["Straße  7", "ΟΔΟΣ", "a b", "İstanbul", "ﬁn"] {
             let once = canonical_name(text).into_owned();
             assert_eq!(canonical_name(&once), once);

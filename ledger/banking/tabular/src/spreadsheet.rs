@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 /// Escapes a cell so that no spreadsheet evaluates it. Text that starts like a formula, such as `=1+1`, is
 /// prefixed with an apostrophe. Plain numbers such as `-12.50` are unchanged.
-pub fn as_text_cell(text: &str) -> Cow<'_, str> {
+pub fn escape_formula_cell(text: &str) -> Cow<'_, str> {
     let starts_like_formula =
         text.starts_with(['=', '+', '-', '@', '\t', '\r', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}']);
     let rest = text.strip_prefix(['-', '+']).unwrap_or(text);
@@ -15,7 +15,7 @@ pub fn as_text_cell(text: &str) -> Cow<'_, str> {
 
 #[cfg(test)]
 mod tests {
-    use super::as_text_cell;
+    use super::escape_formula_cell;
 
     #[test]
     fn formulas_are_escaped_and_numbers_are_unchanged() {
@@ -29,7 +29,7 @@ mod tests {
             ("", ""),
             ("-", "'-"),
         ] {
-            assert_eq!(as_text_cell(text), cell);
+            assert_eq!(escape_formula_cell(text), cell);
         }
     }
 }

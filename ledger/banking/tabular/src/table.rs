@@ -11,7 +11,7 @@
 mod detect;
 mod quotes;
 
-use crate::lines::{BUFFER_BYTES, CountedLines, LineCount, RowTooLong};
+use crate::lines::{BUFFER_BYTES, LineCounter, LineTrackingReader, RowTooLong};
 use crate::name::{canonical_name, same_name};
 use crate::text::{EncodingError, TextEncoding, TextReader};
 use csv::{ErrorKind, Reader, ReaderBuilder, StringRecord, Trim};
@@ -168,7 +168,7 @@ impl std::fmt::Display for AmbiguousColumnError {
 
 impl std::error::Error for AmbiguousColumnError {}
 
-type DecodedInput<R> = CountedLines<Chain<Cursor<Vec<u8>>, TextReader<R>>>;
+type DecodedInput<R> = LineTrackingReader<Chain<Cursor<Vec<u8>>, TextReader<R>>>;
 
 /// A streaming reader of a file's rows, with memory use independent of the file size.
 pub struct TableReader<R> {
@@ -233,7 +233,8 @@ impl<R: Read> TableReader<R> {
         let layout = detect::detect_layout(&head, config);
         let lines_before = u64::from(layout.skipped_bytes > 0);
         head.drain(..layout.skipped_bytes);
-        let lines = CountedLines::new(Cursor::new(head).chain(text), 1 + lines_before, config.row_bytes_max);
+        let lines =
+            LineTrackingReader::new(Cursor::new(head).chain(text), 1 + lines_before, config.row_bytes_max);
         let reader = ReaderBuilder::new()
             .delimiter(layout.delimiter)
             .quote(config.quote)
@@ -316,7 +317,7 @@ impl<R: Read> TableReader<R> {
                 self.repeated_headers += 1;
                 continue;
             }
-            self.check_width(line)?;
+            self.check_column_count(line)?;
             return Ok(Some(TableRow { record: &self.record, line, section: self.repeated_headers }));
         }
     }
@@ -363,7 +364,7 @@ impl<R: Read> TableReader<R> {
         let raw = RawRecord { bytes, delimiter: self.delimiter, quote: self.quote };
         let (quote_offset, message) = raw.find_quote_error()?;
         let begin = bytes.iter().position(|byte| !matches!(byte, b'\n' | b'\r')).unwrap_or_default();
-        let line = LineCount::starting_at(line).advance(bytes.get(begin..quote_offset).unwrap_or_default());
+        let line = LineCounter::starting_at(line).advance(bytes.get(begin..quote_offset).unwrap_or_default());
         Some(TableError::Unreadable {
             line,
             message: format!("a cell {message}: remove that quote, or double the quotes inside text"),
@@ -378,7 +379,7 @@ impl<R: Read> TableReader<R> {
 
     /// Checks that cells beyond the header's columns are empty. The caller may allow short rows, except at
     /// the end of a truncated file.
-    fn check_width(&mut self, line: u64) -> Result<(), TableError> {
+    fn check_column_count(&mut self, line: u64) -> Result<(), TableError> {
         let expected = self.header.len();
         if expected == 0 {
             return Ok(());

@@ -4,7 +4,7 @@
 //! UTF-16, or sequences that are valid only as UTF-8. Otherwise the configured encoding applies, with UTF-8
 //! as the default.
 
-use crate::lines::LineCount;
+use crate::lines::LineCounter;
 use chardetng::EncodingDetector;
 use encoding_rs::{Decoder, DecoderResult, Encoding};
 use std::fmt;
@@ -12,10 +12,10 @@ use std::io::{self, Read};
 use std::ops::RangeInclusive;
 
 /// The number of bytes read at a time, which is also the sample for detecting the encoding.
-const INPUT_BYTES: usize = 64 << 10;
+const INPUT_BUFFER_BYTES: usize = 64 << 10;
 
 /// The output buffer size: at most three bytes per input byte, plus a few to flush the decoder.
-const OUTPUT_BYTES: usize = 3 * INPUT_BYTES + 16;
+const OUTPUT_BUFFER_BYTES: usize = 3 * INPUT_BUFFER_BYTES + 16;
 
 /// A character encoding.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -52,7 +52,7 @@ impl TextEncoding {
 
     /// Guesses the legacy encoding in which a spreadsheet saved a complete file. Returns `None` for UTF-8, even
     /// if a few bytes are corrupt. Use it only where a wrong guess can garble labels but not ids or amounts.
-    pub fn of_legacy_file(bytes: &[u8]) -> Option<Self> {
+    pub fn guess_legacy_encoding(bytes: &[u8]) -> Option<Self> {
         let (mut valid, mut invalid) = (0_usize, 0_usize);
         for chunk in bytes.utf8_chunks() {
             valid += chunk.valid().chars().filter(|character| !character.is_ascii()).count();
@@ -73,8 +73,8 @@ impl TextEncoding {
         // Korean encodings, but real text in those languages contains kana or hangul.
         let is_chinese = match guess {
             gbk if gbk == encoding_rs::GBK => true,
-            japanese if japanese == encoding_rs::EUC_JP => !has_lead(bytes, 0xa4..=0xa5),
-            korean if korean == encoding_rs::EUC_KR => !has_lead(bytes, 0xb0..=0xc8),
+            japanese if japanese == encoding_rs::EUC_JP => !has_lead_byte_in(bytes, 0xa4..=0xa5),
+            korean if korean == encoding_rs::EUC_KR => !has_lead_byte_in(bytes, 0xb0..=0xc8),
             _ => false,
         };
         Self(if is_chinese { encoding_rs::GB18030 } else { guess })
@@ -173,7 +173,7 @@ pub struct TextReader<R> {
     output: Vec<u8>,
     /// The number of output bytes already returned.
     output_offset: usize,
-    line: LineCount,
+    line: LineCounter,
     error: Option<EncodingError>,
     not_text: Option<NotTextError>,
 }
@@ -191,7 +191,7 @@ impl<R: Read> TextReader<R> {
             is_eof: false,
             output: Vec::new(),
             output_offset: 0,
-            line: LineCount::starting_at(1),
+            line: LineCounter::starting_at(1),
             error: None,
             not_text: None,
         }
@@ -215,7 +215,7 @@ impl<R: Read> TextReader<R> {
         while self.output.is_empty() && self.error.is_none() && !self.is_eof {
             self.read_input()?;
             if std::mem::take(&mut self.is_first) {
-                self.inspect_start();
+                self.detect_bom_or_utf_16();
                 if self.not_text.is_some() {
                     return Ok(());
                 }
@@ -231,7 +231,7 @@ impl<R: Read> TextReader<R> {
     /// Reads a full chunk of input or, in interactive mode, whatever is available.
     fn read_input(&mut self) -> io::Result<()> {
         let buffered = self.input.len();
-        let capacity = INPUT_BYTES.saturating_sub(buffered);
+        let capacity = INPUT_BUFFER_BYTES.saturating_sub(buffered);
         if !self.is_interactive {
             let read = self.reader.by_ref().take(capacity as u64).read_to_end(&mut self.input)?;
             self.is_eof = read < capacity;
@@ -259,7 +259,7 @@ impl<R: Read> TextReader<R> {
     }
 
     /// Selects the encoding from a leading byte-order mark, or from the zero bytes of UTF-16 without one.
-    fn inspect_start(&mut self) {
+    fn detect_bom_or_utf_16(&mut self) {
         self.not_text = NotTextError::detect(&self.input);
         let bom = Encoding::for_bom(&self.input);
         if let Some((_, length)) = bom {
@@ -292,7 +292,7 @@ impl<R: Read> TextReader<R> {
             self.line.advance(&self.output);
             return;
         };
-        self.output.resize(OUTPUT_BYTES, 0);
+        self.output.resize(OUTPUT_BUFFER_BYTES, 0);
         let (result, read, written) =
             decoder.decode_to_utf8_without_replacement(&self.input, &mut self.output, self.is_eof);
         self.output.truncate(written);
@@ -345,7 +345,7 @@ fn detect_utf_16(bytes: &[u8]) -> Option<&'static Encoding> {
 }
 
 /// Returns whether any double-byte character has a lead byte in the given range.
-fn has_lead(bytes: &[u8], leads: RangeInclusive<u8>) -> bool {
+fn has_lead_byte_in(bytes: &[u8], leads: RangeInclusive<u8>) -> bool {
     let mut rest = bytes.iter();
     while let Some(byte) = rest.next() {
         if leads.contains(byte) {
@@ -527,9 +527,9 @@ mod tests {
             [("windows-1252", SAMPLE_TEXT), ("gb18030", "1001,库存现金,asset\n1002,银行存款,asset\n")]
         {
             let (bytes, ..) = TextEncoding::from_label(label).unwrap().0.encode(text);
-            assert_eq!(TextEncoding::of_legacy_file(&bytes).map(TextEncoding::name), Some(label));
-            assert_eq!(TextEncoding::of_legacy_file(text.as_bytes()), None);
+            assert_eq!(TextEncoding::guess_legacy_encoding(&bytes).map(TextEncoding::name), Some(label));
+            assert_eq!(TextEncoding::guess_legacy_encoding(text.as_bytes()), None);
         }
-        assert_eq!(TextEncoding::of_legacy_file(&["äöüäöü".as_bytes(), &[0xff]].concat()), None);
+        assert_eq!(TextEncoding::guess_legacy_encoding(&["äöüäöü".as_bytes(), &[0xff]].concat()), None);
     }
 }

@@ -113,7 +113,7 @@ pub fn recent_disbursements(
     let mut found: Vec<Transfer> = Vec::new();
     for posting in postings.into_iter().rev() {
         let first = found.iter_mut().rfind(|first| first.user_data_128 == posting.user_data_128);
-        match first.filter(|_| !crate::formatting::has_user_id(posting.id)) {
+        match first.filter(|_| !crate::formatting::is_user_visible_id(posting.id)) {
             Some(first) => {
                 first.amount = fen_book::Amount::new(first.amount.get().saturating_add(posting.amount.get()));
             }

@@ -3,7 +3,7 @@
 //!
 //! If interrupted at any point, the same call resumes the work and produces the same ledger state.
 
-use crate::files::{DueWork, LoadedRules, PaymentFiles, PaymentFilesError};
+use crate::files::{DuePaymentWork, LoadedRules, PaymentFiles, PaymentFilesError};
 use fen_book::BusinessDate;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
@@ -38,7 +38,7 @@ pub fn close_days_through(
 ) -> Result<DayEndProgress, PaymentFilesError> {
     let mut state = (DayEndProgress::default(), on_progress);
     let run_files = |(progress, on_progress): &mut (DayEndProgress, &mut dyn FnMut(&DayEndProgress))| {
-        let next_due_on = run_due_files(payment_files, taken, progress)?;
+        let next_due_on = execute_due_payment_files(payment_files, taken, progress)?;
         on_progress(progress);
         Ok::<_, PaymentFilesError>(next_due_on)
     };
@@ -109,15 +109,15 @@ fn run_day_end_chunk(
 /// Executes the standing instructions and locally stored files that are due on the business date. Returns the
 /// next date on which any are due. A file that is stored on another host or cannot be resumed is reported and
 /// skipped, so it blocks nothing else.
-fn run_due_files(
+fn execute_due_payment_files(
     payment_files: &PaymentFiles<'_>,
     taken: &LoadedRules,
     progress: &mut DayEndProgress,
 ) -> Result<Option<BusinessDate>, PaymentFilesError> {
-    payment_files.for_each_due(taken, |due| {
+    payment_files.for_each_due_file(taken, |due| {
         let entry = match due {
-            DueWork::File(entry) => entry,
-            DueWork::Unauthorised(error) => {
+            DuePaymentWork::File(entry) => entry,
+            DuePaymentWork::Unauthorised(error) => {
                 progress.skipped.push(("standing instructions".to_owned(), error.to_string()));
                 return;
             }

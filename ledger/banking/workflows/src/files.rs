@@ -21,15 +21,15 @@ use fen_book::payment_files::{
     Acceptance, BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchState, BatchStatus,
 };
 use fen_book::{AccountId, BusinessDate, EVENTS_MAX};
-use fen_connection::TextNodes;
+use fen_connection::RemittanceNodes;
 use fen_payments::booking_dates::RescheduledItems;
 use fen_payments::file_store::{
-    FileInspection, FileStore, FileStoreError, Submission, content_of_new, erase_texts_on_all_nodes,
-    format_sum, inspect_file as look_at,
+    FileInspection, FileStore, FileStoreError, Submission, erase_texts_on_all_nodes, format_registry_total,
+    inspect_file as look_at, new_payments_content_hash,
 };
 use fen_payments::item::{ItemSource, PaymentItem};
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _, known_accounts};
-use fen_payments::legacy_accounts::ResolvingSource;
+use fen_payments::legacy_accounts::AccountResolvingSource;
 use fen_payments::preview::{PredictedRejections, preview_items};
 use fen_payments::reason::{FileError, Reason};
 use fen_payments::repeats::{self, DuplicateReport};
@@ -50,13 +50,13 @@ pub struct PaymentFiles<'b> {
     books: ConnectedLedger<&'b (dyn fen_connection::Connection + 'b)>,
     store: FileStore,
     /// The cluster nodes that store remittance texts.
-    nodes: Option<Arc<dyn TextNodes>>,
-    on_progress: Option<&'b dyn Fn(FileEvent<'_>)>,
+    nodes: Option<Arc<dyn RemittanceNodes>>,
+    on_progress: Option<&'b dyn Fn(FileProgressEvent<'_>)>,
 }
 
 /// Work that is due on the business date.
 #[derive(Debug)]
-pub enum DueWork<'e> {
+pub enum DuePaymentWork<'e> {
     /// A file with items to execute.
     File(&'e BatchEntry),
     /// Standing instructions that the caller is not authorised to run.
@@ -65,7 +65,7 @@ pub enum DueWork<'e> {
 
 /// A progress event during file processing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum FileEvent<'s> {
+pub enum FileProgressEvent<'s> {
     /// This many more bytes were read.
     Read(u64),
     /// The file is executing and has made this much progress.
@@ -196,7 +196,7 @@ impl FileCheckResult {
         submission: &Submission<'_>,
     ) -> Self {
         Self {
-            rescheduled: inspection.moved_items(&loaded_rules.rules, submission),
+            rescheduled: inspection.rescheduled_items(&loaded_rules.rules, submission),
             repeats: DuplicateReport::default(),
             rejections: PredictedRejections::default(),
             existing_state: None,
@@ -220,18 +220,18 @@ impl<'b> PaymentFiles<'b> {
         Self {
             books: ConnectedLedger(books),
             store: FileStore::new(dir),
-            nodes: books.text_nodes(),
+            nodes: books.remittance_nodes(),
             on_progress: None,
         }
     }
 
     /// Sets a callback for progress events.
     #[must_use]
-    pub fn with_progress(self, on_progress: &'b dyn Fn(FileEvent<'_>)) -> Self {
+    pub fn with_progress(self, on_progress: &'b dyn Fn(FileProgressEvent<'_>)) -> Self {
         Self { on_progress: Some(on_progress), ..self }
     }
 
-    fn report_progress(&self, event: FileEvent<'_>) {
+    fn report_progress(&self, event: FileProgressEvent<'_>) {
         if let Some(on_progress) = self.on_progress {
             on_progress(event);
         }
@@ -279,11 +279,12 @@ impl<'b> PaymentFiles<'b> {
         message_id: Option<&str>,
     ) -> Result<FileCheckResult, PaymentFilesError> {
         let (rules, submission) = (&loaded_rules.rules, self.build_submission(loaded_rules, "", message_id)?);
-        let mut inspection =
-            look_at(path, rules, &submission, &mut |bytes| self.report_progress(FileEvent::Read(bytes)))?;
+        let mut inspection = look_at(path, rules, &submission, &mut |bytes| {
+            self.report_progress(FileProgressEvent::Read(bytes))
+        })?;
         if self.business_date()?.is_none() {
             inspection = inspection.for_new_ledger(rules);
-            check_first_date(&inspection, submission.now.0)?;
+            check_first_business_date(&inspection, submission.now.0)?;
         }
         let mut check = FileCheckResult::from_inspection(inspection, loaded_rules, &submission);
         if let Some(known) = self.registry_entry(&check.inspection.file)? {
@@ -297,7 +298,7 @@ impl<'b> PaymentFiles<'b> {
         let reopen = || -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
             let file = uploads::open(path).map_err(|error| FileStoreError::Io(path.to_owned(), error))?;
             let source = fen_payments::open::open(BufReader::with_capacity(1 << 20, file), rules)?;
-            Ok(Box::new(ResolvingSource::new(source, &known)))
+            Ok(Box::new(AccountResolvingSource::new(source, &known)))
         };
         check.repeats =
             repeats::find_duplicate_payments(&self.books, &self.store, &check.inspection, &reopen)?;
@@ -320,14 +321,16 @@ impl<'b> PaymentFiles<'b> {
         is_confirmed: bool,
     ) -> Result<BatchEntry, PaymentFilesError> {
         let duplicate_policy = if is_confirmed { DuplicatePolicy::PayAgain } else { DuplicatePolicy::Hold };
-        Ok(self.submit_with_findings(path, loaded_rules, (submitted_by, message_id), duplicate_policy)?.entry)
+        Ok(self
+            .submit_with_check_result(path, loaded_rules, (submitted_by, message_id), duplicate_policy)?
+            .entry)
     }
 
     /// Like [`Self::submit`], but also returns the findings from checking the file.
     ///
     /// # Errors
     /// Same as `submit`.
-    pub fn submit_with_findings(
+    pub fn submit_with_check_result(
         &self,
         path: &Path,
         loaded_rules: &LoadedRules,
@@ -338,12 +341,12 @@ impl<'b> PaymentFiles<'b> {
         let submission =
             Submission { only_new, ..self.build_submission(loaded_rules, submitted_by, message_id)? };
         let rules = (&loaded_rules.rules, loaded_rules.text.as_str());
-        let mut on_progress = |bytes| self.report_progress(FileEvent::Read(bytes));
+        let mut on_progress = |bytes| self.report_progress(FileProgressEvent::Read(bytes));
         let inspection =
             self.store.validate_and_store(&self.books, path, rules, &submission, &mut on_progress)?;
         let known = self.registry_entry(&inspection.file)?;
         let is_new = known.is_none();
-        if let (true, Err(error)) = (is_new, check_first_date(&inspection, submission.now.0)) {
+        if let (true, Err(error)) = (is_new, check_first_business_date(&inspection, submission.now.0)) {
             self.store.remove(&inspection.file)?;
             return Err(error);
         }
@@ -366,7 +369,7 @@ impl<'b> PaymentFiles<'b> {
         };
         match self.send_command(&BatchOrder::Enter(Box::new(inspection.file.clone()))) {
             Ok(entry) => {
-                let rescheduled = inspection.moved_items(&loaded_rules.rules, &submission);
+                let rescheduled = inspection.rescheduled_items(&loaded_rules.rules, &submission);
                 Ok(SubmittedFile { entry, inspection, rescheduled, is_new, skipped })
             }
             Err(PaymentFilesError::Rejected(BatchStatus::ExistsWithDifferentContent)) => {
@@ -428,7 +431,7 @@ impl<'b> PaymentFiles<'b> {
     }
 
     fn registry_entry(&self, file: &BatchFile) -> Result<Option<BatchEntry>, PaymentFilesError> {
-        let entries = self.by_message_id(Some(&file.message_id))?;
+        let entries = self.files_by_message_id(Some(&file.message_id))?;
         Ok(entries.into_iter().find(|entry| entry.file.key == file.key))
     }
 
@@ -437,7 +440,7 @@ impl<'b> PaymentFiles<'b> {
     /// # Errors
     /// Returns an error if the ledger request fails.
     pub fn list_files(&self) -> Result<Vec<BatchEntry>, PaymentFilesError> {
-        let mut entries = self.by_message_id(None)?;
+        let mut entries = self.files_by_message_id(None)?;
         entries.reverse();
         Ok(entries)
     }
@@ -446,7 +449,10 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if the ledger request fails.
-    pub fn by_message_id(&self, message_id: Option<&str>) -> Result<Vec<BatchEntry>, PaymentFilesError> {
+    pub fn files_by_message_id(
+        &self,
+        message_id: Option<&str>,
+    ) -> Result<Vec<BatchEntry>, PaymentFilesError> {
         let mut entries = self.books.batches(message_id)?;
         entries.sort_by_key(|entry| entry.submitted_at);
         Ok(entries)
@@ -457,7 +463,7 @@ impl<'b> PaymentFiles<'b> {
     /// # Errors
     /// Returns an error if there is no such file.
     pub fn find_by_key(&self, key: u128) -> Result<BatchEntry, PaymentFilesError> {
-        self.by_message_id(None)?
+        self.files_by_message_id(None)?
             .into_iter()
             .find(|entry| entry.file.key == key)
             .ok_or(PaymentFilesError::Unknown)
@@ -498,12 +504,13 @@ impl<'b> PaymentFiles<'b> {
         if is_runnable(entry) || needs_outcome_fetch(&self.store, entry)? {
             let stored = self.store.open_entry(entry)?;
             let (day, _) = now(&stored.rules);
-            let mut on_progress =
-                |progress: &BatchProgress| self.report_progress(FileEvent::Progress(&entry.file, progress));
+            let mut on_progress = |progress: &BatchProgress| {
+                self.report_progress(FileProgressEvent::Progress(&entry.file, progress))
+            };
             finished = Some(stored.execute(&self.books, entry, day, &mut on_progress)?);
         }
         if self.is_stored_locally(entry) {
-            self.report_missing_nodes(self.replicate_texts(entry));
+            self.report_replication_failures(self.replicate_texts(entry));
         }
         Ok(finished)
     }
@@ -518,10 +525,10 @@ impl<'b> PaymentFiles<'b> {
         Ok(self.store.open_entry(entry)?.replicate_remittance_texts(&**nodes)?)
     }
 
-    fn report_missing_nodes(&self, result: Result<Vec<String>, impl ToString>) {
+    fn report_replication_failures(&self, result: Result<Vec<String>, impl ToString>) {
         let missing = result.map_or_else(|error| error.to_string(), |missing| missing.join("; "));
         if !missing.is_empty() {
-            self.report_progress(FileEvent::NotReplicated(&missing));
+            self.report_progress(FileProgressEvent::NotReplicated(&missing));
         }
     }
 
@@ -555,11 +562,14 @@ impl<'b> PaymentFiles<'b> {
         let (stored, is_cancelled) = (self.store.open_entry(entry)?, entry.state == BatchState::Cancelled);
         Ok(match format {
             ReportFormat::Csv => {
-                lines::write_item_outcomes(&mut out, &stored, is_cancelled, lines::LineFormat::Csv)
+                lines::write_item_outcomes(&mut out, &stored, is_cancelled, lines::OutcomeReportFormat::Csv)
             }
-            ReportFormat::Ndjson => {
-                lines::write_item_outcomes(&mut out, &stored, is_cancelled, lines::LineFormat::Ndjson)
-            }
+            ReportFormat::Ndjson => lines::write_item_outcomes(
+                &mut out,
+                &stored,
+                is_cancelled,
+                lines::OutcomeReportFormat::Ndjson,
+            ),
             ReportFormat::StatusReport => status_report::write(out, entry, &stored, &utc_now()),
         }?)
     }
@@ -592,7 +602,7 @@ impl<'b> PaymentFiles<'b> {
     /// # Errors
     /// Returns an error if the ledger request fails.
     pub fn runnable_files(&self) -> Result<Vec<BatchEntry>, PaymentFilesError> {
-        let mut entries = self.by_message_id(None)?;
+        let mut entries = self.files_by_message_id(None)?;
         entries.retain(is_runnable);
         Ok(entries)
     }
@@ -604,14 +614,14 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// After an error, a retry resumes.
-    pub fn for_each_due(
+    pub fn for_each_due_file(
         &self,
         loaded_rules: &LoadedRules,
-        mut each: impl FnMut(DueWork<'_>),
+        mut each: impl FnMut(DuePaymentWork<'_>),
     ) -> Result<Option<BusinessDate>, PaymentFilesError> {
-        let next_standing = match self.register_standing(loaded_rules) {
+        let next_standing = match self.register_instruction_files(loaded_rules) {
             Err(error) if error.is_permission_denied() => {
-                each(DueWork::Unauthorised(error));
+                each(DuePaymentWork::Unauthorised(error));
                 None
             }
             entered => entered?.map(|day| BusinessDate::new(day.number())),
@@ -621,7 +631,7 @@ impl<'b> PaymentFiles<'b> {
         self.runnable_files()?
             .iter()
             .filter(|entry| is_due(entry))
-            .for_each(|entry| each(DueWork::File(entry)));
+            .for_each(|entry| each(DuePaymentWork::File(entry)));
         let is_later = |entry: &BatchEntry| business_date.is_some_and(|today| entry.next_on > today);
         let later = self.runnable_files()?.into_iter().filter(is_later).map(|entry| entry.next_on);
         Ok(later.chain(next_standing).min())
@@ -629,7 +639,7 @@ impl<'b> PaymentFiles<'b> {
 }
 
 /// Rejects a loan file that would give a new ledger a first business date that looks mistyped.
-fn check_first_date(inspection: &FileInspection, today: Day) -> Result<(), PaymentFilesError> {
+fn check_first_business_date(inspection: &FileInspection, today: Day) -> Result<(), PaymentFilesError> {
     let Some(message) =
         inspection.starts_on.and_then(|first| first_day::implausible_first_date_reason(first, today))
     else {
@@ -643,14 +653,15 @@ fn check_first_date(inspection: &FileInspection, today: Day) -> Result<(), Payme
 /// Builds the error for a file whose message id is already in use.
 fn content_mismatch(inspection: &FileInspection, known: &BatchEntry) -> FileError {
     if known.file.content == inspection.file.content {
-        let describe =
-            |file: &BatchFile| format!("{} items totalling {}", file.items, format_sum(file, file.sum));
+        let describe = |file: &BatchFile| {
+            format!("{} items totalling {}", file.items, format_registry_total(file, file.sum))
+        };
         let (registered, found) = (describe(&known.file), describe(&inspection.file));
         let message = format!("the file was registered with {registered}, but now has {found}");
         return FileError::with_reason(Reason::ControlSumWrong, "", message)
             .with_help("none of it is paid: cancel it, and submit it under a different message id");
     }
-    if known.file.content == content_of_new(inspection.file.content) {
+    if known.file.content == new_payments_content_hash(inspection.file.content) {
         let message = "only the new payments in this file were accepted";
         return FileError::with_reason(Reason::MessageDuplicate, "", message)
             .with_help("repeat with --only-new to resume them; to pay the others again, submit it under another --message-id");
@@ -672,7 +683,7 @@ pub fn utc_now() -> String {
 const REASON_CHARACTERS_MAX: usize = 60;
 
 /// Replaces line breaks and other control characters with a space, so that adjacent words stay separate.
-pub fn on_one_line(text: &str) -> String {
+pub fn to_single_line(text: &str) -> String {
     text.split(|ch: char| ch.is_control() || ch == ' ')
         .filter(|word| !word.is_empty())
         .collect::<Vec<_>>()
@@ -686,7 +697,7 @@ pub fn payment_narrative(written: Option<RemittanceInfo>, is_credit: bool) -> Op
     let counterparty = if is_credit { texts.debtor.name } else { texts.creditor.name };
     let parts = [counterparty, texts.remittance.join(" "), texts.reference].into_iter();
     let all = parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ");
-    let all = on_one_line(&all);
+    let all = to_single_line(&all);
     let truncated: String = all.chars().take(REASON_CHARACTERS_MAX).collect();
     Some(if truncated.len() < all.len() { truncated + "..." } else { truncated })
         .filter(|reason| !reason.is_empty())

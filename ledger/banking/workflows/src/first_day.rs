@@ -6,13 +6,13 @@ use fen_messages::{LocalizableMessage, message};
 use fen_terms::Day;
 
 /// Maximum number of days in the future for a ledger's first date.
-const DAYS_AHEAD_MAX: i64 = 31;
+const FIRST_DATE_DAYS_AHEAD_MAX: i64 = 31;
 
 /// Returns the reason why `first` is an implausible first business date, or `None` if it is plausible. Past
 /// dates are allowed as far back as a single day-end can close.
 pub fn implausible_first_date_reason(first: Day, today: Day) -> Option<LocalizableMessage> {
     let ahead = i64::from(today.days_until(first));
-    let is_near = (-DAYS_AT_ONCE_MAX..=DAYS_AHEAD_MAX).contains(&ahead);
+    let is_near = (-DAYS_AT_ONCE_MAX..=FIRST_DATE_DAYS_AHEAD_MAX).contains(&ahead);
     let days = ahead.abs();
     (!is_near).then(|| {
         if ahead > 0 {

@@ -43,7 +43,7 @@ pub fn example_amount(ledger: u32) -> String {
 }
 
 /// Formats minor units in the form that [`parse_amount`] parses: `1234.50`.
-pub fn format_input(ledger: u32, minor: u128) -> String {
+pub fn format_amount_for_input(ledger: u32, minor: u128) -> String {
     Money::new(minor).display(currency_decimals(ledger)).to_string()
 }
 
@@ -68,7 +68,7 @@ pub fn format_id(id: u128) -> String {
 }
 
 /// Returns whether a transfer's id is meaningful to users. The ids of the bank's internal transfers are not.
-pub fn has_user_id(id: TransferId) -> bool {
+pub fn is_user_visible_id(id: TransferId) -> bool {
     id.get() >> 64 != u128::from(u64::MAX)
 }
 

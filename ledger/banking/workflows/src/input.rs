@@ -94,7 +94,7 @@ pub fn disbursement_action(
 }
 
 /// Builds a charge. Without a due date it is due on `default_due_on`, its effective date.
-pub fn charge_action(
+pub fn build_charge_action(
     kind: ChargeKind,
     amount: Amount,
     due_on: Option<Day>,
@@ -124,7 +124,7 @@ pub fn due_date_shift(
 }
 
 /// Checks the constraints that an action's type does not express.
-pub(crate) fn check_agreement(action: &AgreementAction) -> Result<(), FieldError> {
+pub(crate) fn validate_agreement_action(action: &AgreementAction) -> Result<(), FieldError> {
     if let AgreementAction::Hold { amount, released_by, .. } = action {
         if *amount == Amount::ZERO {
             return Err(field_error("amount", "must be greater than 0"));
@@ -165,32 +165,32 @@ mod tests {
         parse_command(&fen_json::parse(&line.to_string()).unwrap())
     }
 
-    fn exec_agreement(line: &Value) -> Result<AgreementAction, FieldError> {
+    fn parse_exec_agreement(line: &Value) -> Result<AgreementAction, FieldError> {
         let ExecCommand::Agreements(_, mut orders) = parse_exec_line(line)? else { panic!("{line}") };
         Ok(orders.remove(0).act)
     }
 
-    fn exec_loan_event(line: &Value) -> Result<LoanOrder, FieldError> {
+    fn parse_exec_loan_event(line: &Value) -> Result<LoanOrder, FieldError> {
         let ExecCommand::Loans(_, mut events) = parse_exec_line(line)? else { panic!("{line}") };
         Ok(events.remove(0).into_command())
     }
 
     #[test]
     fn holds_and_rules_are_validated_as_in_exec() {
-        let checked = |action: AgreementAction| check_agreement(&action).map(|()| action);
+        let checked = |action: AgreementAction| validate_agreement_action(&action).map(|()| action);
         for (minor, parties) in [(0, 0), (1, PARTIES_MAX), (1, PARTIES_MAX + 1)] {
             let line = json!({"op": "hold", "account_id": 1, "reference": 5, "amount": minor.to_string(),
                 "released_by": vec![7; parties]});
             let released_by = vec![AccountId::new(7); parties];
             let hold = AgreementAction::Hold { reference: 5, amount: Amount::new(minor), released_by };
-            assert_eq!(checked(hold), exec_agreement(&line));
+            assert_eq!(checked(hold), parse_exec_agreement(&line));
         }
         for (payees, codes) in [(PAYEES_MAX, PAYEES_MAX), (PAYEES_MAX + 1, 0), (0, PAYEES_MAX + 1)] {
             let line = json!({"op": "set_rule", "account_id": 1, "payees": vec![7; payees],
                 "payee_codes": vec![8; codes]});
             let (payees, payee_codes) = (vec![AccountId::new(7); payees], vec![Code::new(8); codes]);
             let rule = SpendingRule { payees, payee_codes, ..SpendingRule::default() };
-            assert_eq!(checked(AgreementAction::SetRule(Box::new(rule))), exec_agreement(&line));
+            assert_eq!(checked(AgreementAction::SetRule(Box::new(rule))), parse_exec_agreement(&line));
         }
     }
 
@@ -199,7 +199,7 @@ mod tests {
         for text in ["0", "18.25", "0.0001", "0.00001", "10000"] {
             let line = json!({"op": "confirm_receivable", "id": 1, "debtor_account_id": 2, "amount": 4,
                 "supplier_account_id": 3, "due_on": "2026-06-30", "penalty_rate": text});
-            let expected = exec_agreement(&line).map(|action| {
+            let expected = parse_exec_agreement(&line).map(|action| {
                 let AgreementAction::Receivable(order) = action else { panic!("{line}") };
                 let ReceivableAction::Confirm { late, .. } = order.act else { panic!("{line}") };
                 late.penalty_rate
@@ -215,16 +215,16 @@ mod tests {
             let [first_day, second_day] = [first, second].map(|text| text.and_then(Day::parse));
             let line =
                 json!({"op": "charge", "kind": "fee", "amount": 9, "due_on": first, "effective_on": second});
-            let action = charge_action(ChargeKind::Fee, Amount::new(9), first_day, second_day);
+            let action = build_charge_action(ChargeKind::Fee, Amount::new(9), first_day, second_day);
             assert_eq!(
                 to_effective_date(second_day).map(|on| (on, action)),
-                exec_loan_event(&line).map(|order| (order.effective_on, order.act))
+                parse_exec_loan_event(&line).map(|order| (order.effective_on, order.act))
             );
             let line = json!({"op": "reschedule", "from": first, "to": second});
             let moved = |shift| LoanAction::Reschedule(Reschedule { shift, ..Reschedule::default() });
             assert_eq!(
                 due_date_shift(first_day, second_day).map(moved),
-                exec_loan_event(&line).map(|order| order.act)
+                parse_exec_loan_event(&line).map(|order| order.act)
             );
         }
     }
@@ -236,7 +236,7 @@ mod tests {
                 "annual_rate": annual, "daily_rate": daily});
             let action =
                 parse_interest_rate(annual, daily).map(|rate| disbursement_action(1, 2, 3, rate, Some(4)));
-            assert_eq!(action, exec_loan_event(&line).map(|order| order.act));
+            assert_eq!(action, parse_exec_loan_event(&line).map(|order| order.act));
         }
     }
 }

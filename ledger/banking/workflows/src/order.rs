@@ -136,7 +136,7 @@ pub fn execute_agreement_command(
     books: &dyn Connection,
     order: AgreementOrder,
 ) -> Result<CommandOutcome, CommandError> {
-    input::check_agreement(&order.act)?;
+    input::validate_agreement_action(&order.act)?;
     first_outcome(&books.execute_agreement_command(&AgreementCommand::Orders(vec![order]))?)
 }
 
@@ -171,22 +171,22 @@ pub fn new_id() -> u128 {
 /// Derives a short account or loan number that can be read aloud and survives spreadsheets: 15 digits, made
 /// of the milliseconds since 1970 and two random digits. It is a function of an id from [`new_id`], so a form
 /// submitted twice yields the same number. It is not guaranteed to be unique.
-pub fn short_number(id: u128) -> u128 {
+pub fn short_number_from_id(id: u128) -> u128 {
     (id >> 80) * 100 + (id & u128::from(u32::MAX)) % 100
 }
 
 /// Returns the candidates for the number of a customer's new loan or receivable, derived from an id from
-/// [`new_id`]. They resemble a [`short_number`] and share the account's slot, so that a cluster needs no other
+/// [`new_id`]. They resemble a [`short_number_from_id`] and share the account's slot, so that a cluster needs no other
 /// shard to create or find the object.
-pub fn numbers_in_slot(account: AccountId, id: u128) -> impl Iterator<Item = u128> {
+pub fn candidate_numbers_in_slot(account: AccountId, id: u128) -> impl Iterator<Item = u128> {
     let slot = home(account);
     // One number in 4,096 matches, so the random offset selects one of about 256 candidates.
-    let first = short_number(id) + id % (1 << 20);
+    let first = short_number_from_id(id) + id % (1 << 20);
     (first..u128::from(u64::MAX))
         .filter(move |number| !matches!(slot, Home::Slot(_)) || home(AccountId::new(*number)) == slot)
 }
 
-/// Like [`loan_number_for`], but takes the number from [`numbers_in_slot`].
+/// Like [`loan_number_for_event`], but takes the number from [`candidate_numbers_in_slot`].
 ///
 /// # Errors
 /// Same as [`Connection::read`].
@@ -195,7 +195,7 @@ pub fn loan_number_in_slot(
     borrower: AccountId,
     event: u128,
 ) -> Result<u128, ConnectionError> {
-    first_loan_number(books, numbers_in_slot(borrower, event), event)
+    first_available_loan_number(books, candidate_numbers_in_slot(borrower, event), event)
 }
 
 /// Returns the number for the loan that an event opens, which is always the same for a given event. Numbers
@@ -203,12 +203,12 @@ pub fn loan_number_in_slot(
 ///
 /// # Errors
 /// Same as [`Connection::read`].
-pub fn loan_number_for(books: &dyn Connection, event: u128) -> Result<u128, ConnectionError> {
-    first_loan_number(books, short_number(event)..u128::MAX, event)
+pub fn loan_number_for_event(books: &dyn Connection, event: u128) -> Result<u128, ConnectionError> {
+    first_available_loan_number(books, short_number_from_id(event)..u128::MAX, event)
 }
 
 /// Returns the first of the numbers that is unused or belongs to the event's own loan.
-fn first_loan_number(
+fn first_available_loan_number(
     books: &dyn Connection,
     numbers: impl Iterator<Item = u128>,
     event: u128,
@@ -230,16 +230,16 @@ mod tests {
     #[test]
     fn short_numbers_are_deterministic() {
         let id = new_id();
-        assert_eq!(short_number(id), short_number(id));
-        assert!(short_number(id) < 10_u128.pow(15), "{}", short_number(id));
+        assert_eq!(short_number_from_id(id), short_number_from_id(id));
+        assert!(short_number_from_id(id) < 10_u128.pow(15), "{}", short_number_from_id(id));
     }
 
     #[test]
     fn generated_loan_numbers_are_short_and_in_the_borrowers_slot() {
         let id = new_id();
         for account in [AccountId::new(7), AccountId::new(9 << 64 | 3)] {
-            let numbers: Vec<u128> = numbers_in_slot(account, id).take(3).collect();
-            assert_eq!(numbers_in_slot(account, id).next(), Some(numbers[0]));
+            let numbers: Vec<u128> = candidate_numbers_in_slot(account, id).take(3).collect();
+            assert_eq!(candidate_numbers_in_slot(account, id).next(), Some(numbers[0]));
             for number in numbers {
                 assert_eq!(home(AccountId::new(number)), home(account));
                 assert!(number < 10_u128.pow(15), "{number}");

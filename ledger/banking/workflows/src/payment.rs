@@ -73,7 +73,12 @@ impl PaymentOrder {
 }
 
 /// Builds the transfer that resolves a reservation, and returns it with its id.
-fn resolving_transfer(reservation: u128, label: &str, flags: TransferFlags, minor: u128) -> (u128, Transfer) {
+fn build_post_or_void_transfer(
+    reservation: u128,
+    label: &str,
+    flags: TransferFlags,
+    minor: u128,
+) -> (u128, Transfer) {
     let id = FileIds::derive_id(reservation, label);
     let (pending_id, amount) = (TransferId::new(reservation), Amount::new(minor));
     (id, Transfer { id: TransferId::new(id), pending_id, amount, flags, ..Transfer::default() })
@@ -81,7 +86,7 @@ fn resolving_transfer(reservation: u128, label: &str, flags: TransferFlags, mino
 
 /// Builds the transfer, with its id, that posts `minor` units of a reservation and releases the rest.
 pub fn build_post_transfer(reservation: u128, minor: u128) -> (u128, Transfer) {
-    resolving_transfer(reservation, "post", TransferFlags::POST_PENDING_TRANSFER, minor)
+    build_post_or_void_transfer(reservation, "post", TransferFlags::POST_PENDING_TRANSFER, minor)
 }
 
 /// Returns the payment that [`build_post_transfer`] made from a reservation, if any.
@@ -97,7 +102,7 @@ pub fn find_posted_payment(
 
 /// Builds the transfer, with its id, that voids a reservation.
 pub fn build_void_transfer(reservation: u128) -> (u128, Transfer) {
-    resolving_transfer(reservation, "void", TransferFlags::VOID_PENDING_TRANSFER, 0)
+    build_post_or_void_transfer(reservation, "void", TransferFlags::VOID_PENDING_TRANSFER, 0)
 }
 
 /// Idempotently reverses the operation that a payment belongs to: all legs of an exchange or a voucher, both the share and
@@ -106,7 +111,7 @@ pub fn build_void_transfer(reservation: u128) -> (u128, Transfer) {
 ///
 /// # Errors
 /// Same as [`post_transfers`].
-pub fn reverse_operation_of(
+pub fn reverse_whole_operation(
     books: &dyn Connection,
     payment: &Transfer,
 ) -> Result<(u128, CommandOutcome), CommandError> {
@@ -284,7 +289,7 @@ mod tests {
         run(json!({"op": "day_end", "through": "2027-01-31"}));
         run(json!({"op": "close_period", "through": "2026-12-31"}));
         let accounts = (AccountId::new(1), AccountId::new(2));
-        let entry = late::build_late_entry(
+        let entry = late::build_backdated_entry(
             TransferId::new(9),
             accounts,
             (50_000, 156),
@@ -294,7 +299,7 @@ mod tests {
         // The entry's effective date is now in a closed period too.
         run(json!({"op": "close_period", "through": "2027-01-31"}));
         for status in ["created", "exists"] {
-            let (reversal, outcome) = reverse_operation_of(books, &entry).unwrap();
+            let (reversal, outcome) = reverse_whole_operation(books, &entry).unwrap();
             assert_eq!(outcome.status, status);
             let reversal = books.transfer(TransferId::new(reversal)).unwrap().unwrap();
             assert_eq!(

@@ -49,7 +49,7 @@ impl Repayment {
         let repay = |amount| LoanAction::Repay { account_id, amount, in_advance: None };
         let (settles, minor) = match self.sum {
             RepaymentAmount::Due => return send(repay(DUE)),
-            RepaymentAmount::All => (true, self.previously_repaid(books)?.unwrap_or(payoff)),
+            RepaymentAmount::All => (true, self.amount_if_already_executed(books)?.unwrap_or(payoff)),
             RepaymentAmount::Minor(minor) => (payoff > 0 && minor >= payoff, minor),
         };
         let amount = Amount::new(minor);
@@ -65,7 +65,7 @@ impl Repayment {
     }
 
     /// Returns the amount of this repayment if it has already been executed.
-    fn previously_repaid(&self, books: &dyn Connection) -> Result<Option<u128>, CommandError> {
+    fn amount_if_already_executed(&self, books: &dyn Connection) -> Result<Option<u128>, CommandError> {
         Ok(books.moved(self.loan, vec![self.id])?.amounts.first().copied().flatten())
     }
 }

@@ -11,7 +11,7 @@ use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id};
 use fen_book::voucher::{VOUCHER_CODE, is_voucher};
 use fen_book::{BusinessDate, Code, CreateTransferStatus, Outcome, Transfer, TransferId};
 use fen_connection::{Connection, ConnectionError};
-use fen_customers::{CustomerDetails, CustomerFile, CustomerRequest, DetailField, text_key};
+use fen_customers::{CustomerDetails, CustomerFile, CustomerRequest, DetailField, payment_purpose_key};
 use fen_ledger::search::{Bounds, FOUND_MAX};
 use fen_ledger::{Period, TransferSearch};
 use fen_terms::Day;
@@ -82,7 +82,11 @@ pub fn post_voucher(
     }
     let file = file.ok_or_else(|| field_error("narrative", "cannot be stored: there is no customer file"))?;
     let payer = legs.first().map_or(0, |leg| crate::customer::customer_number(leg.debit_account_id.get()));
-    file.execute(CustomerRequest::Explain { payment: text_key(voucher.id), payer, text: voucher.narrative })?;
+    file.execute(CustomerRequest::Explain {
+        payment: payment_purpose_key(voucher.id),
+        payer,
+        text: voucher.narrative,
+    })?;
     Ok(submit(books, &legs)?.1)
 }
 
@@ -172,7 +176,7 @@ pub fn list_vouchers(
         vouchers.extend(list_vouchers(books, file, middle.plus_days(1).unwrap_or(last), last)?);
         return Ok(vouchers);
     }
-    let keys: Vec<u64> = ids.iter().copied().map(text_key).collect();
+    let keys: Vec<u64> = ids.iter().copied().map(payment_purpose_key).collect();
     let mut narratives =
         file.map(|file| file.lookup_payment_purposes(&keys)).transpose()?.unwrap_or_default().into_iter();
     let mut vouchers = Vec::new();

@@ -23,14 +23,14 @@ pub struct LimitRecord {
 }
 
 /// The value of [`LimitRecord::reserved`] while the limit is the one that the account was opened with.
-const OPENING_LIMIT_MARKER: [u32; 3] = [1, 0, 0];
+const LIMIT_SET_AT_OPENING_MARKER: [u32; 3] = [1, 0, 0];
 
 /// The position of each account's limit record, by slot. Every debit of an account with a limit looks it up, so this is
 /// an array: four bytes for each account up to the last one with a limit.
 #[derive(Default)]
-struct LimitPositions(Vec<Option<NonZeroU32>>);
+struct LimitRecordPositions(Vec<Option<NonZeroU32>>);
 
-impl LimitPositions {
+impl LimitRecordPositions {
     fn get(&self, slot: AccountSlot) -> Option<usize> {
         let number = (*self.0.get(slot_to_index(slot))?)?;
         usize::try_from(number.get()).ok()?.checked_sub(1)
@@ -55,12 +55,12 @@ pub struct Accounts {
     pub(crate) limits: PagedTable<LimitRecord, { per_page::<LimitRecord>() }>,
     index: SlotIndex,
     packed_index: PackedIndex,
-    limit_positions: LimitPositions,
+    limit_positions: LimitRecordPositions,
     /// The hash slots (customer partitions, not table positions) that this shard serves, if it has been split.
     /// Accounts in other hash slots remain in the table, but lookups do not find them.
     pub(crate) served: Option<Box<Slots>>,
     /// The value of `served` when the book was last packed.
-    pub(crate) packed_for: Option<Box<Slots>>,
+    pub(crate) served_at_last_packing: Option<Box<Slots>>,
 }
 
 impl Accounts {
@@ -74,12 +74,20 @@ impl Accounts {
         limits: PagedTable<LimitRecord, { per_page::<LimitRecord>() }>,
         index: SlotIndex,
     ) -> Self {
-        let mut limit_positions = LimitPositions::default();
+        let mut limit_positions = LimitRecordPositions::default();
         for (position, record) in limits.iter().enumerate() {
             limit_positions.insert(record.slot, position);
         }
         let packed_index = PackedIndex::default();
-        Self { table, limits, index, packed_index, limit_positions, served: None, packed_for: None }
+        Self {
+            table,
+            limits,
+            index,
+            packed_index,
+            limit_positions,
+            served: None,
+            served_at_last_packing: None,
+        }
     }
 
     /// Returns the index of the ids that are not packed.
@@ -204,9 +212,9 @@ impl Accounts {
     }
 
     /// Records that an account's current limit is the one it was opened with.
-    pub(crate) fn mark_opening_limit(&mut self, slot: AccountSlot) {
+    pub(crate) fn mark_limit_as_set_at_opening(&mut self, slot: AccountSlot) {
         if let Some(position) = self.limit_positions.get(slot) {
-            self.limits.get_mut(position).reserved = OPENING_LIMIT_MARKER;
+            self.limits.get_mut(position).reserved = LIMIT_SET_AT_OPENING_MARKER;
         }
     }
 
@@ -216,7 +224,7 @@ impl Accounts {
         self.limit_positions
             .get(slot)
             .map(|position| self.limits.get(position))
-            .is_none_or(|record| record.limit != limit && record.reserved == OPENING_LIMIT_MARKER)
+            .is_none_or(|record| record.limit != limit && record.reserved == LIMIT_SET_AT_OPENING_MARKER)
     }
 
     /// Opens an account. The id must not exist yet.

@@ -24,7 +24,7 @@ impl Originator {
     /// Returns whether this originator is not allowed to use the id.
     #[inline]
     pub(crate) fn may_not_use_id(self, id: u128) -> bool {
-        self == Self::Client && is_bank_id(id)
+        self == Self::Client && is_bank_generated_id(id)
     }
 }
 
@@ -33,7 +33,7 @@ pub(crate) fn bank_generated_transfer_id(timestamp: Timestamp) -> TransferId {
     TransferId::new(LOW_64_BITS_MASK << 64 | u128::from(timestamp.get()))
 }
 
-pub(crate) fn is_bank_id(id: u128) -> bool {
+pub(crate) fn is_bank_generated_id(id: u128) -> bool {
     id >> 64 == LOW_64_BITS_MASK && id & LOW_64_BITS_MASK <= u128::from(TIMESTAMP_MAX.get())
 }
 
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn only_timestamp_ids_are_reserved() {
+    fn only_timestamp_derived_ids_are_reserved_for_the_bank() {
         for timestamp in [0, 1, TIMESTAMP_MAX.get()] {
             assert!(
                 Originator::Client

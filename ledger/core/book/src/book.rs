@@ -189,7 +189,7 @@ impl Book {
     /// Frees the temporary copies that access to the records of another shard's customers has created. Each
     /// command does this. Call it after a read, because the next command may be a long time away.
     pub fn free_unpacked_records(&mut self) {
-        if self.accounts.packed_for.is_none() {
+        if self.accounts.served_at_last_packing.is_none() {
             return;
         }
         self.accounts.table.free_unpacked_records();
@@ -207,7 +207,7 @@ impl Book {
 
     /// Marks transfers of the next command as steps of cross-shard payments. Called by a log owner that has
     /// this information.
-    pub fn set_payment_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
+    pub fn set_cross_shard_payment_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
         self.payment_steps = steps;
     }
 
@@ -219,7 +219,7 @@ impl Book {
 
     /// Declares that the next command's posts of cross-shard reservations come from a client. No other shard
     /// relies on them yet, so they are rejected if the payer's account is closed.
-    pub fn expect_client_posts(&mut self) {
+    pub fn mark_next_posts_as_from_client(&mut self) {
         self.has_client_posts = true;
     }
 
@@ -240,7 +240,7 @@ impl Book {
 
     /// Marks transfers of the next command as cross-shard payments of amounts due on claims. As within one
     /// shard, no rule or limit blocks them. Called by a log owner that has this information.
-    pub fn set_claim_payments(&mut self, transfers: BTreeSet<TransferId>) {
+    pub fn set_cross_shard_claim_payments(&mut self, transfers: BTreeSet<TransferId>) {
         self.remote_claim_payments = transfers;
     }
 }

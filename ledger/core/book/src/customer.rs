@@ -262,7 +262,7 @@ impl Customers {
         }
     }
 
-    pub(crate) fn record_change(&mut self, change: &SpendingChange) {
+    pub(crate) fn record_customer_spending_change(&mut self, change: &SpendingChange) {
         if let Some(entry) = self.by_number.get_mut(&customer_id_of(change.account)) {
             entry.record_spending_change(change);
         }

@@ -56,7 +56,7 @@ pub(crate) fn fail_loan_if_injected(id: u128) {
 
 /// Rebuilds the borrower lists with only the given loans, identified by slot. If `separately` is set, each
 /// loan gets a separate list.
-pub fn inject_borrower_lists(book: &mut Book, listed: &[u32], separately: bool) {
+pub fn inject_corrupt_borrower_lists(book: &mut Book, listed: &[u32], separately: bool) {
     let register = &book.loans.register;
     let borrower_of = |slot| {
         let borrower = register.borrower(slot, &book.accounts);

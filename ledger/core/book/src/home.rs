@@ -174,7 +174,7 @@ mod tests {
     use crate::quantity::TransferId;
 
     #[test]
-    fn a_customers_accounts_share_a_slot_and_customers_spread() {
+    fn accounts_hash_to_slots_by_customer_and_spread_evenly() {
         let account =
             |customer: u64, number: u64| AccountId::new(u128::from(customer) << 64 | u128::from(number));
         for customer in 1..100 {

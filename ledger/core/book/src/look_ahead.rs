@@ -10,7 +10,7 @@ use crate::slots::hash_of;
 use crate::transfer::{Transfer, TransferFlags};
 
 /// The number of transfers that one call covers. More requests at once would overflow the CPU's queue of misses.
-const TRANSFERS_PER_CALL: usize = 2;
+const TRANSFERS_PER_PREFETCH: usize = 2;
 const INDEX_PREFETCH_DISTANCE: usize = 16;
 const RECORD_PREFETCH_DISTANCE: usize = 8;
 
@@ -21,7 +21,7 @@ impl Book {
     pub(crate) fn prefetch_transfers(&self, transfers: &[Transfer], next: usize) -> usize {
         let ahead = |distance: usize| {
             let start = next.saturating_add(distance);
-            let end = start.saturating_add(TRANSFERS_PER_CALL).min(transfers.len());
+            let end = start.saturating_add(TRANSFERS_PER_PREFETCH).min(transfers.len());
             transfers.get(if next == 0 { 0 } else { start }..end).unwrap_or_default()
         };
         for transfer in ahead(INDEX_PREFETCH_DISTANCE) {
@@ -30,7 +30,7 @@ impl Book {
         for transfer in ahead(RECORD_PREFETCH_DISTANCE) {
             self.prefetch_transfer_state(transfer);
         }
-        TRANSFERS_PER_CALL
+        TRANSFERS_PER_PREFETCH
     }
 
     #[inline]

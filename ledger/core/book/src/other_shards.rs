@@ -12,14 +12,14 @@ pub type ProductUsage = [i128; 2];
 
 impl Book {
     /// Declares the next command's posts of cross-shard reservations whose payee's account is closed.
-    pub fn expect_closed_payees(&mut self, posts: BTreeSet<TransferId>) {
+    pub fn set_posts_to_closed_payees(&mut self, posts: BTreeSet<TransferId>) {
         self.posts_to_closed_payees = posts;
     }
 
     /// Sets the part of a product's limits that other shards hold. It applies until it is set again.
-    pub fn set_remote_usage(&mut self, product: ProductId, usage: ProductUsage) {
+    pub fn set_remote_product_usage(&mut self, product: ProductId, usage: ProductUsage) {
         if let Some(versions) = self.loans.products.get_mut(&product) {
-            versions.elsewhere = usage;
+            versions.remote_usage = usage;
         }
     }
 

@@ -12,8 +12,8 @@ impl Book {
     /// [`Book::serve`] has excluded, and shrinks their indexes. No result, digest or checkpoint changes.
     ///
     /// Takes time proportional to the size of the book, unless the served slots are those of the last call.
-    pub fn pack_unserved_customers(&mut self) {
-        if self.accounts.served == self.accounts.packed_for {
+    pub fn pack_customers_of_other_shards(&mut self) {
+        if self.accounts.served == self.accounts.served_at_last_packing {
             return;
         }
         let accounts = &self.accounts;
@@ -27,7 +27,7 @@ impl Book {
             self.receivables.pack_moved_claims(&|debtor| !accounts.serves(debtor));
             self.accounts.pack_cold_accounts(&is_cold);
         }
-        self.accounts.packed_for.clone_from(&self.accounts.served);
+        self.accounts.served_at_last_packing.clone_from(&self.accounts.served);
     }
 
     /// Returns the bytes allocated for accounts, loans and loan events with their id indexes, and for the

@@ -8,7 +8,7 @@
 //!
 //! One command may write to ten thousand pages, and copying them all would take a second. A write to a frozen
 //! page therefore saves only the old value of the record, which is restored in the page's copy. Only one
-//! write in `WRITES_PER_COPY` copies its whole page.
+//! write in `FROZEN_WRITES_PER_PAGE_COPY` copies its whole page.
 //!
 //! After a shard split, the records of the other shard's customers are packed (see `packed`). Checkpoints
 //! hold them in their ordinary form. The loan and decision tables can also evict records from memory (see
@@ -39,7 +39,7 @@ pub const PAGE_BYTES: usize = 65_536;
 /// One in this many writes to frozen pages copies its whole page; the others save only the old record. While pages
 /// are waiting to be copied, this adds half a microsecond per write, and the saved records total at most an eighth
 /// of the accounts.
-const WRITES_PER_COPY: usize = if cfg!(test) { 4 } else { 64 };
+const FROZEN_WRITES_PER_PAGE_COPY: usize = if cfg!(test) { 4 } else { 64 };
 
 /// A page's contents at the freeze.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -387,7 +387,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         }
         if self.states[page] == PageCheckpointState::Frozen {
             self.save_frozen_record(page, index_in_page);
-            if !self.saved.len().is_multiple_of(WRITES_PER_COPY) {
+            if !self.saved.len().is_multiple_of(FROZEN_WRITES_PER_PAGE_COPY) {
                 return;
             }
             let copy = self.copy_frozen_page(page);

@@ -165,7 +165,7 @@ impl Pendings {
 
     /// Returns the number of open pending transfers, without the frozen copies of those that another shard has
     /// decided since a split.
-    pub fn owned_len(&self) -> usize {
+    pub fn owned_pending_count(&self) -> usize {
         self.table.iter().filter(|pending| !pending.transfer.id.is_zero() && self.owns(pending)).count()
     }
 

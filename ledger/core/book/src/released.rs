@@ -123,7 +123,7 @@ impl Book {
     }
 
     pub fn takes_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
-        self.set_payment_steps(steps);
+        self.set_cross_shard_payment_steps(steps);
     }
 
     pub fn taken_back(&self) -> impl Iterator<Item = TransferId> + '_ {
@@ -131,7 +131,7 @@ impl Book {
     }
 
     pub fn pays_what_is_due(&mut self, transfers: BTreeSet<TransferId>) {
-        self.set_claim_payments(transfers);
+        self.set_cross_shard_claim_payments(transfers);
     }
 
     pub fn tell_grants(&mut self, grants: &str) {
@@ -147,7 +147,7 @@ impl Book {
     }
 
     pub fn rest_payments(&self, limit: usize) -> Vec<Transfer> {
-        self.remainder_payments(limit)
+        self.spending_rule_remainder_payments(limit)
     }
 }
 
@@ -299,7 +299,7 @@ impl ReceivableAction {
 
 #[doc(hidden)]
 impl CreateTransferStatus {
-    pub const OF_RULES: &'static [Self] = Self::RULE_REJECTIONS;
+    pub const OF_RULES: &'static [Self] = Self::RESTRICTION_REJECTIONS;
     pub const OF_SEVERAL_SHARDS: &'static [Self] = Self::MULTI_SHARD_REJECTIONS;
 
     pub const fn comes_after_the_id(self) -> bool {

@@ -1,7 +1,7 @@
 //! Rebuilds id indexes on restart. The restore only hashes the ids; a thread for each large table indexes them
 //! concurrently, or compares them with the index that was stored when the ledger was closed.
 
-use crate::slots::{BulkLoader, IndexReconciler, LoadedIndex, RepeatedHashes, StoredIndex, hash_of};
+use crate::slots::{BulkLoader, DuplicateHashPolicy, IndexReconciler, LoadedIndex, StoredIndex, hash_of};
 use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -10,7 +10,7 @@ use std::thread::{self, JoinHandle};
 /// The maximum initial capacity.
 const INITIAL_CAPACITY_MAX: usize = 1 << 27;
 /// The minimum number of entries for which an index is built on its own thread, and is worth storing.
-pub(crate) const THREADED_IDS_MIN: usize = 1 << 18;
+pub(crate) const THREADED_INDEX_ENTRIES_MIN: usize = 1 << 18;
 /// The number of entries that are sent to that thread together.
 const BLOCK_ENTRIES: usize = 1 << 13;
 /// The number of blocks by which that thread may lag behind.
@@ -51,27 +51,27 @@ pub trait StoredIndexSource: Send + Sync {
 }
 
 /// Hashes with their slots.
-type Block = Vec<(u32, u32)>;
+type IndexEntryBlock = Vec<(u32, u32)>;
 
 /// The index of a table that is being restored.
 #[derive(Default)]
 pub(crate) struct RestoreIndexBuilder {
     /// The entries that have not been sent to the thread. A small table has no thread.
-    block: Block,
-    repeated_hashes: RepeatedHashes,
+    block: IndexEntryBlock,
+    repeated_hashes: DuplicateHashPolicy,
     count: usize,
     added: usize,
     stored: Option<(Arc<dyn StoredIndexSource>, IdIndexKind)>,
     /// An empty block tells the thread that the table is complete.
-    thread: Option<(SyncSender<Block>, JoinHandle<LoadedIndex>)>,
+    thread: Option<(SyncSender<IndexEntryBlock>, JoinHandle<LoadedIndex>)>,
 }
 
 /// Builds an index of about `count` entries. Returns `None` if the restore is abandoned.
 fn load_blocks(
-    blocks: &Receiver<Block>,
+    blocks: &Receiver<IndexEntryBlock>,
     stored: Option<StoredIndex<'_>>,
     count: usize,
-    repeated_hashes: RepeatedHashes,
+    repeated_hashes: DuplicateHashPolicy,
 ) -> Option<LoadedIndex> {
     let next_block = || blocks.recv().ok().map(|block| Some(block).filter(|block| !block.is_empty()));
     if let Some(mut reconciler) = stored.and_then(IndexReconciler::from_stored) {
@@ -90,11 +90,11 @@ fn load_blocks(
 impl RestoreIndexBuilder {
     /// Creates an index for `count` ids.
     pub(crate) fn for_id_count(count: u64) -> Self {
-        Self::for_record_count(count, RepeatedHashes::Insert)
+        Self::for_record_count(count, DuplicateHashPolicy::Insert)
     }
 
     /// Creates an index for `count` records, each of which has at most one entry.
-    pub(crate) fn for_record_count(count: u64, repeated_hashes: RepeatedHashes) -> Self {
+    pub(crate) fn for_record_count(count: u64, repeated_hashes: DuplicateHashPolicy) -> Self {
         Self { repeated_hashes, count: usize::try_from(count).unwrap_or(usize::MAX), ..Self::default() }
     }
 
@@ -131,7 +131,7 @@ impl RestoreIndexBuilder {
         }
         self.added = self.added.saturating_add(1);
         if (self.added.is_multiple_of(BLOCK_ENTRIES) || self.added == self.count)
-            && self.count >= THREADED_IDS_MIN
+            && self.count >= THREADED_INDEX_ENTRIES_MIN
         {
             self.send_block(self.added == self.count);
         }
@@ -174,7 +174,7 @@ impl RestoreIndexBuilder {
 mod tests {
     use super::*;
 
-    fn assert_all_found(count: u32) {
+    fn assert_all_ids_are_indexed(count: u32) {
         let ids: Vec<u128> = (0..u128::from(count)).map(|n| n.wrapping_mul(0x1_0000_0001)).collect();
         let mut index = RestoreIndexBuilder::for_id_count(u64::from(count));
         // The last page is only partly filled.
@@ -190,17 +190,17 @@ mod tests {
 
     #[test]
     fn every_id_is_found_in_its_slot() {
-        assert_all_found(0);
-        assert_all_found(5_000);
-        assert_all_found(50_000);
-        assert_all_found(u32::try_from(THREADED_IDS_MIN).unwrap() + 1);
+        assert_all_ids_are_indexed(0);
+        assert_all_ids_are_indexed(5_000);
+        assert_all_ids_are_indexed(50_000);
+        assert_all_ids_are_indexed(u32::try_from(THREADED_INDEX_ENTRIES_MIN).unwrap() + 1);
     }
 
     /// Some blocks contain only records without an entry, and the table ends before the expected count.
     #[test]
     fn records_without_an_entry_are_skipped() {
-        let count = u32::try_from(THREADED_IDS_MIN).unwrap();
-        let mut builder = RestoreIndexBuilder::for_record_count(count.into(), RepeatedHashes::Return);
+        let count = u32::try_from(THREADED_INDEX_ENTRIES_MIN).unwrap();
+        let mut builder = RestoreIndexBuilder::for_record_count(count.into(), DuplicateHashPolicy::Return);
         let hash = |slot: u32| slot.is_multiple_of(20_000).then(|| hash_of(slot.into()));
         (0..count - 1).for_each(|slot| builder.add_record(hash(slot), slot));
         let index = builder.finish().index;

@@ -64,7 +64,7 @@ pub(crate) struct RecordRetirementState {
 /// An error from reading a checkpoint's list of retired records.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum RetiredListError {
+pub enum RetiredRecordListError {
     /// A page of the list cannot be read.
     #[error(transparent)]
     Read(PageSourceError),
@@ -132,10 +132,10 @@ impl RecordRetirementState {
         &mut self,
         source: Arc<dyn PageSource>,
         mut tables: TieredTables<'_>,
-    ) -> Result<SkippedPages, RetiredListError> {
+    ) -> Result<SkippedPages, RetiredRecordListError> {
         let (mut bytes, mut skipped) = (Vec::new(), SkippedPages::default());
         for page in 0..u32::MAX {
-            let more = source.read(Table::Retirement.number(), page).map_err(RetiredListError::Read)?;
+            let more = source.read(Table::Retirement.number(), page).map_err(RetiredRecordListError::Read)?;
             let Some(more) = more else { break };
             bytes.extend(more);
         }
@@ -145,11 +145,11 @@ impl RecordRetirementState {
             Some(LAYOUT_VERSION) => {
                 for (number, table) in &mut tables {
                     let absent = table.decode_layout(&mut reader);
-                    let absent = absent.ok_or(RetiredListError::Corrupt)?;
+                    let absent = absent.ok_or(RetiredRecordListError::Corrupt)?;
                     skipped.absent.insert(number.number(), absent);
                 }
             }
-            Some(version) => return Err(RetiredListError::NewerFormat { version }),
+            Some(version) => return Err(RetiredRecordListError::NewerFormat { version }),
         }
         self.switch_to_checkpoint(source, tables);
         Ok(skipped)

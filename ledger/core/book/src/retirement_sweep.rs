@@ -13,7 +13,7 @@ use fen_terms::Day;
 use std::sync::Arc;
 
 /// The number of pages that one step visits.
-const PAGES_PER_STEP: usize = 8;
+const PAGES_PER_RETIREMENT_STEP: usize = 8;
 
 /// A sweep defers further ids to the next checkpoint once this many index pages wait for it: 1 GiB.
 const UNSTORED_PAGES_MAX: usize = 16_384;
@@ -36,7 +36,7 @@ impl Book {
     }
 
     /// Declares that `source` is the durable checkpoint of the last [`Book::freeze`]. Retired records are read
-    /// from it from now on, and [`Book::retire_step`] may retire more until the next freeze.
+    /// from it from now on, and [`Book::run_retirement_step`] may retire more until the next freeze.
     ///
     /// # Panics
     /// Panics if pages of that freeze have not been taken.
@@ -52,7 +52,7 @@ impl Book {
     }
 
     /// Ends the sweep, and returns the list of retired records for the checkpoint that is starting.
-    pub(crate) fn freeze_retirement(&mut self) -> Vec<u8> {
+    pub(crate) fn checkpoint_retired_record_list(&mut self) -> Vec<u8> {
         let (tables, retirement) = self.tiered_tables();
         retirement.stage = None;
         encode_layouts(&tables)
@@ -60,7 +60,7 @@ impl Book {
 
     /// Retires a few pages of records. Returns `false` once there is nothing to do until the next
     /// [`Book::attach_checkpoint`]. Commands may be applied between two steps.
-    pub fn retire_step(&mut self) -> bool {
+    pub fn run_retirement_step(&mut self) -> bool {
         let is_due =
             |today: &Day| self.behaviour().retires_closed_loans() && self.retirement.swept_on != Some(*today);
         let today = self.loans.business_date.filter(is_due);
@@ -69,9 +69,9 @@ impl Book {
             self.retirement.stage = None;
             return false;
         };
-        for _ in 0..PAGES_PER_STEP {
+        for _ in 0..PAGES_PER_RETIREMENT_STEP {
             let Some(stage) = self.retirement.stage else { return false };
-            self.retirement.stage = self.advance_sweep(stage, horizon);
+            self.retirement.stage = self.advance_retirement_sweep(stage, horizon);
             if self.retirement.stage.is_none() {
                 self.retirement.swept_on = self.retirement.indexing_finished_on;
             }
@@ -82,7 +82,11 @@ impl Book {
         self.retirement.stage.is_some()
     }
 
-    fn advance_sweep(&mut self, stage: RetirementSweepStage, horizon: Day) -> Option<RetirementSweepStage> {
+    fn advance_retirement_sweep(
+        &mut self,
+        stage: RetirementSweepStage,
+        horizon: Day,
+    ) -> Option<RetirementSweepStage> {
         let register = &mut self.loans.register;
         match stage {
             RetirementSweepStage::Index => Some(if self.advance_stored_indexes(horizon) {
@@ -91,10 +95,10 @@ impl Book {
                 RetirementSweepStage::Loans(0)
             }),
             RetirementSweepStage::Loans(page) => {
-                let recorded_through = self.collections.recorded_through();
+                let month_ends_recorded_through = self.collections.month_ends_recorded_through();
                 Some(
                     self.loans
-                        .retire_page(page, horizon, recorded_through)
+                        .retire_page(page, horizon, month_ends_recorded_through)
                         .map_or(RetirementSweepStage::Facts(0), RetirementSweepStage::Loans),
                 )
             }

@@ -38,21 +38,21 @@ impl Book {
             let record = *loans.register.record(slot);
             let moves = moving.holds(accounts.get(record.account).id);
             let leaves = match side {
-                Side::Parent => moves || record.has_moved_away(),
+                Side::Parent => moves || record.has_moved_to_other_shard(),
                 Side::Child => !moves,
             };
-            if !moves && leaves == record.has_moved_away() {
+            if !moves && leaves == record.has_moved_to_other_shard() {
                 continue;
             }
-            let (_, unbilled) = loans.posted_state(slot, accounts);
+            let (_, unbilled) = loans.posted_position_and_accrual(slot, accounts);
             let product_id = loans.register.agreement(slot).product_id;
             if moves {
                 moved.entry(product_id).or_default().replace_accrual(&UnbilledAccrual::default(), &unbilled);
             }
-            if leaves == record.has_moved_away() {
+            if leaves == record.has_moved_to_other_shard() {
                 continue;
             }
-            loans.register.records.get_mut(to_usize(slot)).set_moved_away(leaves);
+            loans.register.records.get_mut(to_usize(slot)).mark_moved_to_other_shard(leaves);
             let product_entry =
                 loans.products.get_mut(&product_id).expect("a loan's product must be in the catalog");
             let zero = UnbilledAccrual::default();
@@ -77,7 +77,11 @@ impl Book {
         self.split_deposits(moving, side);
         let is_parent = side == Side::Parent;
         self.adjust_collections_after_split(is_parent);
-        self.receivables.split_discounts(|debtor| moving.holds(debtor), is_parent, today.number());
+        self.receivables.divide_discounts_for_shard_split(
+            |debtor| moving.holds(debtor),
+            is_parent,
+            today.number(),
+        );
     }
 
     /// Separates the deposits of the moving customers from all others. Their accrued interest moves with

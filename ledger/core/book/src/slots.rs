@@ -11,7 +11,7 @@
 mod bulk;
 mod reuse;
 
-pub(crate) use bulk::{BulkLoader, LoadedIndex, RepeatedHashes};
+pub(crate) use bulk::{BulkLoader, DuplicateHashPolicy, LoadedIndex};
 pub(crate) use reuse::IndexReconciler;
 pub use reuse::StoredIndex;
 

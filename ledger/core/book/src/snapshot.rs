@@ -27,9 +27,9 @@ use crate::pendings::{Pending, Pendings};
 use crate::purpose::register::Purposes;
 use crate::quantity::{AccountId, Timestamp};
 use crate::receivables::register::{ReceivableTables, Receivables};
-use crate::restored_index::{RestoreIndexBuilder, THREADED_IDS_MIN};
+use crate::restored_index::{RestoreIndexBuilder, THREADED_INDEX_ENTRIES_MIN};
 use crate::retirement::{
-    PageSource, PageSourceError, RecordRetirementState, RetiredListError, SkippedPages, TieredTables,
+    PageSource, PageSourceError, RecordRetirementState, RetiredRecordListError, SkippedPages, TieredTables,
     is_retirement_metadata_table,
 };
 use crate::tail::Tail;
@@ -121,7 +121,7 @@ fn split_into_pages<T: Record>(table: Table, records: &[T]) -> impl Iterator<Ite
 }
 
 /// Splits bytes into pages and pads the last one with zeros.
-fn byte_pages(table: Table, bytes: &[u8]) -> impl Iterator<Item = TablePage> + '_ {
+fn split_bytes_into_pages(table: Table, bytes: &[u8]) -> impl Iterator<Item = TablePage> + '_ {
     bytes.chunks(PAGE_BYTES).zip(0u32..).map(move |(part, page)| {
         let mut bytes = vec![0; PAGE_BYTES];
         bytes[..part.len()].copy_from_slice(part);
@@ -133,7 +133,7 @@ impl Book {
     /// Fixes the point in time of a checkpoint. [`Book::take_frozen`] then returns the pages that changed
     /// since the previous one.
     pub fn freeze(&mut self) -> Frozen {
-        let retired = self.freeze_retirement();
+        let retired = self.checkpoint_retired_record_list();
         self.accounts.table.freeze();
         self.accounts.limits.freeze();
         self.pendings.table.freeze();
@@ -157,27 +157,27 @@ impl Book {
             loan_bytes: len_to_u64(loans.len()),
             loans: loan_counts.loans,
             loan_events: loan_counts.events,
-            loan_order_lines: loan_counts.order_lines,
-            loan_terms_lines: loan_counts.terms_lines,
+            loan_order_lines: loan_counts.operation_blob_blocks,
+            loan_terms_lines: loan_counts.terms_blob_blocks,
             chunk: chunk.number,
             version: SNAPSHOT_VERSION,
         };
         let mut pages: Vec<TablePage> = split_into_pages(Table::Records, &chunk.records).collect();
         pages.extend(split_into_pages(Table::Touches, &chunk.touches));
         pages.extend(split_into_pages(Table::PartPosts, &chunk.part_posts));
-        pages.extend(byte_pages(Table::Loans, &loans));
-        pages.extend(byte_pages(Table::Batches, &self.batches.to_bytes()));
-        pages.extend(byte_pages(Table::Deposits, &self.deposits.to_bytes()));
-        pages.extend(byte_pages(Table::Purposes, &self.purposes.to_bytes()));
-        pages.extend(byte_pages(Table::Decisions, &self.decisions.to_bytes()));
-        pages.extend(byte_pages(Table::Collections, &self.collections.to_bytes()));
-        pages.extend(byte_pages(Table::Receivables, &self.receivables.to_bytes()));
-        pages.extend(byte_pages(Table::Microfinance, &self.microfinance.to_bytes()));
+        pages.extend(split_bytes_into_pages(Table::Loans, &loans));
+        pages.extend(split_bytes_into_pages(Table::Batches, &self.batches.to_bytes()));
+        pages.extend(split_bytes_into_pages(Table::Deposits, &self.deposits.to_bytes()));
+        pages.extend(split_bytes_into_pages(Table::Purposes, &self.purposes.to_bytes()));
+        pages.extend(split_bytes_into_pages(Table::Decisions, &self.decisions.to_bytes()));
+        pages.extend(split_bytes_into_pages(Table::Collections, &self.collections.to_bytes()));
+        pages.extend(split_bytes_into_pages(Table::Receivables, &self.receivables.to_bytes()));
+        pages.extend(split_bytes_into_pages(Table::Microfinance, &self.microfinance.to_bytes()));
         if self.behaviour() > Behaviour::FIRST {
             let behaviour_bytes = [self.behaviour().as_bytes(), &self.callers.encode()].concat();
-            pages.extend(byte_pages(Table::Behaviour, &behaviour_bytes));
+            pages.extend(split_bytes_into_pages(Table::Behaviour, &behaviour_bytes));
         }
-        pages.extend(byte_pages(Table::Retirement, &retired));
+        pages.extend(split_bytes_into_pages(Table::Retirement, &retired));
         Frozen { header, pages }
     }
 
@@ -225,7 +225,7 @@ impl Book {
             IdIndexKind::Loans | IdIndexKind::Borrowers => register.id_index(),
             IdIndexKind::LoanEvents => register.events.id_index(),
         };
-        index.len() >= THREADED_IDS_MIN
+        index.len() >= THREADED_INDEX_ENTRIES_MIN
     }
 
     /// Returns an index in the form that [`Restore::use_stored_indexes`] needs.
@@ -288,8 +288,8 @@ impl Restore {
         let loan_counts = LoanTableRecordCounts {
             loans: header.loans,
             events: header.loan_events,
-            order_lines: header.loan_order_lines,
-            terms_lines: header.loan_terms_lines,
+            operation_blob_blocks: header.loan_order_lines,
+            terms_blob_blocks: header.loan_terms_lines,
         };
         Self {
             header: *header,
@@ -304,7 +304,10 @@ impl Restore {
     ///
     /// # Errors
     /// Returns an error if the list of retired records cannot be read.
-    pub fn skip_retired(&mut self, source: Arc<dyn PageSource>) -> Result<SkippedPages, RetiredListError> {
+    pub fn leave_retired_records_on_disk(
+        &mut self,
+        source: Arc<dyn PageSource>,
+    ) -> Result<SkippedPages, RetiredRecordListError> {
         let [loans, facts, events, orders] = self.loan_tables.tiered_tables();
         let [claims, assignments] = self.receivables.tiered_tables();
         let tables: TieredTables<'_> = [
@@ -323,7 +326,7 @@ impl Restore {
     }
 
     /// Starts from stored id indexes, which changes only the time that the restore takes. Call it after
-    /// [`Restore::skip_retired`] and before the first page.
+    /// [`Restore::leave_retired_records_on_disk`] and before the first page.
     pub fn use_stored_indexes(&mut self, source: &Arc<dyn StoredIndexSource>) {
         self.account_ids.use_stored_index(source, IdIndexKind::Accounts);
         self.loan_tables.use_stored_indexes(source);

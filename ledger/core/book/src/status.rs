@@ -295,7 +295,7 @@ impl CreateTransferStatus {
 
     /// Rejections caused by a spending rule or hold on the debit account, by a customer record, or by the
     /// rules for reversals.
-    pub const RULE_REJECTIONS: &'static [Self] = &[
+    pub const RESTRICTION_REJECTIONS: &'static [Self] = &[
         Self::DebitAccountIsDormant,
         Self::CustomerMayNotPay,
         Self::ExceedsCustomerDayMax,

@@ -227,6 +227,6 @@ impl Tail {
 }
 
 /// Builds the marker record for a permanently rejected id.
-pub(crate) fn burned_id_record(id: TransferId, timestamp: Timestamp) -> Transfer {
+pub(crate) fn rejected_id_record(id: TransferId, timestamp: Timestamp) -> Transfer {
     Transfer { id, flags: TransferFlags::BURNED, timestamp, ..Transfer::default() }
 }

@@ -17,7 +17,7 @@ pub const DUE_CODE: u16 = 9_421;
 /// The code of the transfer by which a party liable under recourse pays a part's holder.
 pub const RECOURSE_CODE: u16 = 9_423;
 /// The `user_data_64` of a cross-shard payment of an amount due, whose `user_data_32` is its value date.
-pub(crate) const VALUE_DATE_MARK: u64 = u64::from_be_bytes(*b"due date");
+pub(crate) const VALUE_DATE_USER_DATA_MARKER: u64 = u64::from_be_bytes(*b"due date");
 
 /// Bit flags that determine a transfer's kind and behaviour.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]

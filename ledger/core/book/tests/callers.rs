@@ -24,7 +24,7 @@ fn caller(book: &Book, id: u128) -> Option<String> {
 }
 
 #[test]
-fn the_caller_is_found_near_each_record() {
+fn caller_is_recorded_within_a_bounded_distance_of_each_record() {
     let mut book = Book::new();
     let account = |id| Account {
         id: AccountId::new(id),

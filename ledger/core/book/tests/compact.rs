@@ -427,7 +427,7 @@ fn run_scenario(seed: u64) -> (usize, usize) {
 }
 
 #[test]
-fn compact_state_matches_the_fold() {
+fn compact_loan_state_matches_event_replay() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let first = number("FEN_COMPACT_SEED").unwrap_or(1);
     let cases = number("FEN_COMPACT_CASES").unwrap_or(25);

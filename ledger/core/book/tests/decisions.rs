@@ -15,7 +15,7 @@ use fen_book::loan::product::Product;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Command, LedgerCode, Prefetch, Reply, Timestamp};
 use fen_terms::Day;
-use world::{ANNA, BOB, LoanTestWorld, date, microloan, opening};
+use world::{ANNA, BOB, LoanFixture, date, microloan, opening};
 
 fn decision(id: u128, score: &str) -> CreditDecision {
     CreditDecision {
@@ -39,7 +39,7 @@ fn decision(id: u128, score: &str) -> CreditDecision {
 }
 
 /// Applies a command and returns its statuses.
-fn statuses(fixture: &mut LoanTestWorld, command: &AgreementCommand) -> Vec<Status> {
+fn statuses(fixture: &mut LoanFixture, command: &AgreementCommand) -> Vec<Status> {
     assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(command));
     let body = command.encode();
     let command = Command::Agreements(&body);
@@ -49,18 +49,18 @@ fn statuses(fixture: &mut LoanTestWorld, command: &AgreementCommand) -> Vec<Stat
     outcomes.into_iter().map(|outcome| outcome.status).collect()
 }
 
-fn apply_agreement(fixture: &mut LoanTestWorld, account_id: AccountId, action: AgreementAction) -> Status {
+fn apply_agreement(fixture: &mut LoanFixture, account_id: AccountId, action: AgreementAction) -> Status {
     let operation = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
     statuses(fixture, &AgreementCommand::Orders(vec![operation]))[0]
 }
 
-fn decide(fixture: &mut LoanTestWorld, decision: &CreditDecision) -> Status {
+fn decide(fixture: &mut LoanFixture, decision: &CreditDecision) -> Status {
     apply_agreement(fixture, ANNA, AgreementAction::Decide(Box::new(decision.clone())))
 }
 
 #[test]
-fn case_is_decided_once() {
-    let mut fixture = LoanTestWorld::new(&microloan());
+fn credit_decision_is_recorded_once_per_id() {
+    let mut fixture = LoanFixture::new(&microloan());
     let first = decision(17, "440");
     assert_eq!(decide(&mut fixture, &first), Status::Created);
     assert_eq!(decide(&mut fixture, &first), Status::Exists);
@@ -92,7 +92,7 @@ fn decided_loan(decision: CreditDecision) -> DecidedLoan {
     }
 }
 
-fn lend(fixture: &mut LoanTestWorld, loans: &[DecidedLoan]) -> Vec<Status> {
+fn lend(fixture: &mut LoanFixture, loans: &[DecidedLoan]) -> Vec<Status> {
     let statuses = statuses(fixture, &AgreementCommand::Lend(loans.to_vec()));
     assert_eq!(fixture.book.loans().audit(fixture.book.accounts()), Vec::<String>::new());
     statuses
@@ -100,7 +100,7 @@ fn lend(fixture: &mut LoanTestWorld, loans: &[DecidedLoan]) -> Vec<Status> {
 
 #[test]
 fn loan_is_disbursed_with_its_decision() {
-    let mut fixture = LoanTestWorld::new(&microloan());
+    let mut fixture = LoanFixture::new(&microloan());
     fixture.lend("2018-09-11", 300_000);
     let loans = [17, 18].map(|id| decided_loan(decision(id, "440")));
     let [created, exists] = [LoanStatus::Created, LoanStatus::Exists].map(Status::Loan);
@@ -142,7 +142,7 @@ fn loan_is_disbursed_with_its_decision() {
 
 #[test]
 fn withdrawn_consent_rejects_later_decisions() {
-    let mut fixture = LoanTestWorld::new(&microloan());
+    let mut fixture = LoanFixture::new(&microloan());
     let shared = vec![SharedRecord { consent: 5, record: [4; 32] }];
     let decision_with = |id| CreditDecision { shared: shared.clone(), ..decision(id, "440") };
     assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Created);
@@ -177,7 +177,7 @@ fn shared_data_requires_customer_opt_in() {
     for (version, rejected) in
         [(Behaviour::THIRD, Status::Created), (Behaviour::FOURTH, Status::CustomerSharesNoFacts)]
     {
-        let mut fixture = LoanTestWorld::new(&microloan());
+        let mut fixture = LoanFixture::new(&microloan());
         fixture.book.set_behaviour(version);
         assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Created, "the customer has no record");
         apply_agreement(&mut fixture, ANNA, AgreementAction::SetCustomer(Box::new(record(false))));
@@ -199,7 +199,7 @@ fn shared_data_requires_customer_opt_in() {
 
 #[test]
 fn sandbox_limits_approvals() {
-    let mut fixture = LoanTestWorld::new(&microloan());
+    let mut fixture = LoanFixture::new(&microloan());
     fixture.lend("2018-09-11", 1_000_000);
     let decision_with = |id, sandbox| CreditDecision { sandbox: Some(sandbox), ..decision(id, "440") };
     let sandbox =
@@ -231,7 +231,7 @@ fn sandbox_limits_approvals() {
 
 #[test]
 fn model_performance_is_reported_and_survives_restart() {
-    let mut fixture = LoanTestWorld::new(&microloan());
+    let mut fixture = LoanFixture::new(&microloan());
     fixture.lend("2018-09-11", 300_000);
     for (id, score) in [(1, "440"), (2, "455.5"), (3, "300")] {
         let outcome = if id == 3 { DecisionOutcome::Refuse } else { DecisionOutcome::Approve };

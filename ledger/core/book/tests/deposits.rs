@@ -201,7 +201,7 @@ fn deposit_state_bytes(book: &Book) -> Vec<u8> {
 }
 
 /// Returns a tier with a zero rate for any balance.
-fn zero_tier() -> Tier {
+fn zero_rate_tier() -> Tier {
     Tier { above: Money::ZERO, annual_rate: AnnualRate::ZERO }
 }
 
@@ -421,7 +421,7 @@ fn closing_mid_period_settles_like_period_end() {
 }
 
 #[test]
-fn half_month_earns_on_its_lowest_balance() {
+fn half_month_interest_uses_the_lowest_balance() {
     let half_months = |booked| DepositTerms {
         tiers: DepositTerms::simple(AnnualRate::parse("24").unwrap()).tiers,
         balance: BalanceRule::HalfMonths,
@@ -643,7 +643,7 @@ fn reversed_payment_is_not_charged() {
     ] {
         let mut bank = Bank::new();
         (bank.charges.payment, bank.charges.free_payments) = (Amount::new(50), 1);
-        bank.put_product(&DepositTerms { tiers: Vec::from([zero_tier()]), ..terms.clone() });
+        bank.put_product(&DepositTerms { tiers: Vec::from([zero_rate_tier()]), ..terms.clone() });
         bank.open(day("2026-01-01"), false);
         bank.deposit_or_withdraw(1_000_000);
         let first = bank.transfers + 1;

@@ -13,7 +13,7 @@ use fen_book::loan::order::LoanAction;
 use fen_book::loan::product::Product;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount};
-use world::{LoanTestWorld, microloan};
+use world::{LoanFixture, microloan};
 
 fn prepay(amount: u128) -> LoanAction {
     LoanAction::Prepay { account_id: AccountId::ZERO, amount: Amount::new(amount) }
@@ -21,7 +21,7 @@ fn prepay(amount: u128) -> LoanAction {
 
 #[test]
 fn prepaid_interest_counts_towards_settlement() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-09-20");
     // A third of the first month's interest, which is 500 a day.
@@ -48,7 +48,7 @@ fn instalment_keeps_paid_amount_when_schedule_changes() {
         (Prepayment::ShortenTerm, [395_000, 200_000, 200_000, 58_100, 0, 146_900]),
         (Prepayment::SmallerInstalments, [395_000, 121_000, 121_000, 121_000, 95_100, 146_900]),
     ] {
-        let mut world = LoanTestWorld::new(&Product { prepayment, ..microloan() });
+        let mut world = LoanFixture::new(&Product { prepayment, ..microloan() });
         world.lend("2018-09-11", 1_000_000);
         world.day_end("2018-09-20");
         let in_advance = Some(InAdvance::LastInstalments);

@@ -14,13 +14,13 @@ use fen_book::{
     AccountId, Amount, Behaviour, Code, Command, CreateTransferStatus, Prefetch, Reply, Timestamp, Transfer,
     TransferId,
 };
-use world::{CASH, CNY, LoanTestWorld, MICROLOAN, microloan, percent};
+use world::{CASH, CNY, LoanFixture, MICROLOAN, microloan, percent};
 
 const FUNDER: Role = Role::Funder0;
 
-fn world_with_funders(behaviour: Behaviour) -> LoanTestWorld {
+fn fixture_with_funders(behaviour: Behaviour) -> LoanFixture {
     let funders = vec![Funder { id: 1, share: percent("50") }];
-    let mut fixture = LoanTestWorld::new(&Product { funders, ..microloan() });
+    let mut fixture = LoanFixture::new(&Product { funders, ..microloan() });
     fixture.book.set_behaviour(behaviour);
     assert_eq!(fixture.lend("2018-09-11", 1_000_000), LoanStatus::Created);
     fixture
@@ -28,7 +28,7 @@ fn world_with_funders(behaviour: Behaviour) -> LoanTestWorld {
 
 /// Posts a client transfer between two accounts and returns its status.
 fn pay(
-    fixture: &mut LoanTestWorld,
+    fixture: &mut LoanFixture,
     (debit, credit): (AccountId, AccountId),
     amount: u128,
 ) -> CreateTransferStatus {
@@ -54,7 +54,7 @@ fn pay(
 
 #[test]
 fn only_the_banks_share_of_interest_is_income() {
-    let mut fixture = world_with_funders(Behaviour::FIFTH);
+    let mut fixture = fixture_with_funders(Behaviour::FIFTH);
     fixture.day_end("2018-09-20");
     assert_eq!(
         (fixture.control_balance(Role::InterestAccrued), fixture.control_balance(Role::InterestIncome)),
@@ -77,7 +77,7 @@ fn only_the_banks_share_of_interest_is_income() {
 
 #[test]
 fn funder_loses_principal_but_not_unpaid_interest() {
-    let mut fixture = world_with_funders(Behaviour::FIFTH);
+    let mut fixture = fixture_with_funders(Behaviour::FIFTH);
     fixture.day_end("2018-10-10");
     assert_eq!(fixture.apply_action("2018-10-11", LoanAction::WriteOff), LoanStatus::Created);
     assert_eq!(fixture.control_balance(FUNDER), 500_000);
@@ -96,7 +96,7 @@ fn funder_loses_principal_but_not_unpaid_interest() {
 
 #[test]
 fn funder_balance_is_settled_by_transfers() {
-    let mut fixture = world_with_funders(Behaviour::FIFTH);
+    let mut fixture = fixture_with_funders(Behaviour::FIFTH);
     let funder = control_account(MICROLOAN, FUNDER);
     assert_eq!(
         pay(&mut fixture, (CASH, funder), 500_000),
@@ -126,7 +126,7 @@ fn funder_balance_is_settled_by_transfers() {
 
 #[test]
 fn existing_loans_use_new_sharing_rule_from_next_day() {
-    let mut fixture = world_with_funders(Behaviour::FOURTH);
+    let mut fixture = fixture_with_funders(Behaviour::FOURTH);
     fixture.day_end("2018-10-10");
     assert_eq!(
         (fixture.control_balance(Role::InterestReceivable), fixture.control_balance(Role::InterestIncome)),

@@ -19,10 +19,10 @@ use fen_book::loan::view::LoanState;
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::{Accrual, Amortisation, Day, InterestMethod, LaterDraws, Percent, Period, PeriodUnit, Rate};
 use proptest::prelude::*;
-use world::{ANNA, LoanTestWorld, date, microloan, opening, percent};
+use world::{ANNA, LoanFixture, date, microloan, opening, percent};
 
-fn world(product: &Product, behaviour: Behaviour) -> LoanTestWorld {
-    let mut world = LoanTestWorld::new(product);
+fn world(product: &Product, behaviour: Behaviour) -> LoanFixture {
+    let mut world = LoanFixture::new(product);
     world.book.set_behaviour(behaviour);
     world
 }
@@ -38,7 +38,7 @@ fn whole_term_draw(amount: u128, rate: Rate) -> LoanAction {
     LoanAction::Disburse(Box::new(Opening { terms, ..opening(amount) }))
 }
 
-fn principal(world: &LoanTestWorld) -> Vec<i128> {
+fn principal(world: &LoanFixture) -> Vec<i128> {
     world.view().rows.iter().map(|row| row.due.principal.get()).collect()
 }
 
@@ -105,7 +105,7 @@ proptest! {
             }
         }
         world.day_end(&on.plus_days(-1).unwrap().to_string());
-        let due = |world: &LoanTestWorld| -> Vec<_> {
+        let due = |world: &LoanFixture| -> Vec<_> {
             world.view().rows.iter().filter(|row| row.due_on <= on).map(|row| (row.due_on, row.due)).collect()
         };
         let before = due(&world);
@@ -118,7 +118,7 @@ proptest! {
 }
 
 /// A loan disbursed in January, overdue since February and restructured in June.
-fn world_with_restructured_loan(product: &Product, behaviour: Behaviour) -> LoanTestWorld {
+fn fixture_with_restructured_loan(product: &Product, behaviour: Behaviour) -> LoanFixture {
     let mut world = world(product, behaviour);
     assert_eq!(world.lend("2026-01-01", 1_000_000), LoanStatus::Created);
     world.day_end("2026-05-31");
@@ -131,7 +131,7 @@ fn world_with_restructured_loan(product: &Product, behaviour: Behaviour) -> Loan
 }
 
 /// Pays the amount due on the first of each month through `last`, closing the previous day each time.
-fn pay_until(world: &mut LoanTestWorld, last: &str) {
+fn pay_until(world: &mut LoanFixture, last: &str) {
     let mut due = Day::parse("2026-07-01").unwrap();
     while due.to_string().as_str() <= last {
         world.day_end(&due.plus_days(-1).unwrap().to_string());
@@ -174,7 +174,7 @@ fn restructured_loan_is_under_observation_for_a_year() {
         classes: fen_book::loan::classes::Classes { provision, ..microloan().classes },
         ..microloan()
     };
-    let mut world = world_with_restructured_loan(&product, Behaviour::SECOND);
+    let mut world = fixture_with_restructured_loan(&product, Behaviour::SECOND);
     let standing = world.view().standing;
     assert_eq!(
         (standing.days_past_due, standing.class, standing.stage),
@@ -187,7 +187,7 @@ fn restructured_loan_is_under_observation_for_a_year() {
     assert_eq!(world.view().standing.class, Class::Normal, "a year of on-time payments");
     assert_eq!(world.view().watched_until, None);
 
-    let old = world_with_restructured_loan(&product, Behaviour::FIRST);
+    let old = fixture_with_restructured_loan(&product, Behaviour::FIRST);
     assert_eq!(
         old.view().standing.class,
         Class::Normal,
@@ -197,7 +197,7 @@ fn restructured_loan_is_under_observation_for_a_year() {
 
 #[test]
 fn arrears_restart_observation_and_product_can_override_it() {
-    let mut world = world_with_restructured_loan(&microloan(), Behaviour::SECOND);
+    let mut world = fixture_with_restructured_loan(&microloan(), Behaviour::SECOND);
     assert_eq!(world.view().watched_until, Day::parse("2027-06-01"));
     world.day_end("2026-07-10");
     let late = world.view().overdue.total().get().unsigned_abs();
@@ -207,7 +207,7 @@ fn arrears_restart_observation_and_product_can_override_it() {
 
     // Since behaviour version 5, observation starts on the next repayment date and lasts at least through the
     // second one.
-    let mut world = world_with_restructured_loan(&microloan(), Behaviour::FIFTH);
+    let mut world = fixture_with_restructured_loan(&microloan(), Behaviour::FIFTH);
     assert_eq!(world.view().watched_until, Day::parse("2027-07-01"));
     world.day_end("2026-07-10");
     assert_eq!(world.repay("2026-07-11", late), LoanStatus::Created);
@@ -222,7 +222,7 @@ fn arrears_restart_observation_and_product_can_override_it() {
     assert_eq!(world.view().watched_until, Day::parse("2027-12-02"));
 
     let watch = Some(Watch { months: 0, ..Watch::default() });
-    let world = world_with_restructured_loan(&Product { watch, ..microloan() }, Behaviour::SECOND);
+    let world = fixture_with_restructured_loan(&Product { watch, ..microloan() }, Behaviour::SECOND);
     assert_eq!(world.view().standing.class, Class::Normal);
 }
 
@@ -360,7 +360,7 @@ fn prepay(amount: Money) -> LoanAction {
 }
 
 /// Returns Anna's net worth: her account balance plus any overpayment on the loan, minus the payoff amount.
-fn net_worth(world: &LoanTestWorld) -> i128 {
+fn net_worth(world: &LoanFixture) -> i128 {
     let view = world.view();
     view.overpaid.get() - view.payoff.get() - world.debit_balance(ANNA)
 }
@@ -407,7 +407,7 @@ fn overpayment_is_not_charged_future_interest() {
 }
 
 #[test]
-fn a_draw_on_an_overpaid_loan_costs_nothing_on_its_day() {
+fn draw_on_an_overpaid_loan_charges_no_interest_on_the_draw_date() {
     for drawn in [60_000, 100_000, 250_000] {
         let mut world = world(&microloan(), Behaviour::FIFTH);
         world.lend("2026-01-01", 1_000_000);

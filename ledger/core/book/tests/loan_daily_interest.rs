@@ -3,7 +3,7 @@
 //! behaviour versions keep their amounts. For randomized scenarios, see
 //! `ledger/testing/model/accountant/by_day.py`.
 
-use crate::world::{LoanTestWorld, date, microloan, percent};
+use crate::world::{LoanFixture, date, microloan, percent};
 use fen_book::loan::contract::{InterestOn, Prepayment};
 use fen_book::loan::order::{LoanAction, Reschedule};
 use fen_book::loan::product::{Product, SpecifiedTerms};
@@ -20,7 +20,7 @@ fn bullet_loan_product(interest_on: InterestOn) -> Product {
 /// current and the previous behaviour version.
 fn payoffs(product: &Product, operations: &[LoanAction], through: &str) -> [i128; 2] {
     [Behaviour::FIFTH, Behaviour::FOURTH].map(|behaviour| {
-        let mut world = LoanTestWorld::new(product);
+        let mut world = LoanFixture::new(product);
         world.book.set_behaviour(behaviour);
         assert_eq!(world.lend("2026-01-01", 1_000_000), LoanStatus::Created);
         world.day_end("2026-01-10");

@@ -144,7 +144,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: proptest_case_count(), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn rows_stay_consistent_under_random_events(contract in contract(), generated in prop::collection::vec(event(), 1..9)) {
+    fn schedule_rows_stay_consistent_under_random_events(contract in contract(), generated in prop::collection::vec(event(), 1..9)) {
         let disbursement = EventKind::Disburse { amount: Money::new(100_000) };
         let mut events = vec![Event { id: 1, effective_on: day(0), sequence: 0, kind: disbursement }];
         for (after, kind) in generated {

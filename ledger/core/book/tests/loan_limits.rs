@@ -9,14 +9,14 @@ use fen_book::loan::status::LoanStatus;
 use fen_book::{
     Amount, Code, Command, LimitChange, Prefetch, Timestamp, Transfer, TransferFlags, TransferId,
 };
-use world::{ANNA, CASH, CNY, LoanTestWorld, microloan};
+use world::{ANNA, CASH, CNY, LoanFixture, microloan};
 
-fn apply(world: &mut LoanTestWorld, command: &Command<'_>) {
+fn apply(world: &mut LoanFixture, command: &Command<'_>) {
     world.clock += u64::try_from(command.timestamp_count()).unwrap();
     world.book.apply(command, Timestamp::new(world.clock), &Prefetch::empty());
 }
 
-fn spend(world: &mut LoanTestWorld, amount: u128, flags: TransferFlags) -> TransferId {
+fn spend(world: &mut LoanFixture, amount: u128, flags: TransferFlags) -> TransferId {
     world.next_id += 1;
     let transfer = Transfer {
         id: TransferId::new(world.next_id),
@@ -34,7 +34,7 @@ fn spend(world: &mut LoanTestWorld, amount: u128, flags: TransferFlags) -> Trans
 
 #[test]
 fn repayment_respects_the_overdraft_limit() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     spend(&mut world, 1_000_000, TransferFlags::NONE);
     assert_eq!(world.debit_balance(ANNA), 0);
@@ -54,7 +54,7 @@ fn repayment_respects_the_overdraft_limit() {
 
 #[test]
 fn repayment_cannot_use_reserved_funds() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     let hold = spend(&mut world, 900_000, TransferFlags::PENDING);
     assert_eq!(world.repay("2018-09-11", 100_001), LoanStatus::ExceedsCredits);

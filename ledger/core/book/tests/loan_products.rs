@@ -15,12 +15,12 @@ use fen_terms::{Day, DayCount, Percent, Rate, RateBasis};
 use num_rational::BigRational;
 use proptest::prelude::*;
 use std::sync::Arc;
-use world::{LoanTestWorld, microloan, opening, percent};
+use world::{LoanFixture, microloan, opening, percent};
 
 fn lend(product: &Product, rate: Rate) -> LoanStatus {
     let mut opening = opening(100_000);
     opening.terms.rate = Some(rate);
-    LoanTestWorld::new(product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)))
+    LoanFixture::new(product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)))
 }
 
 fn product_with_band(min: &str, max: &str, rate_per: Option<RateBasis>) -> Product {
@@ -59,7 +59,7 @@ fn instalment_count_must_be_within_the_product_band() {
         let mut opening = opening(100_000);
         opening.terms.periods = Some(periods);
         let actual =
-            LoanTestWorld::new(&product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)));
+            LoanFixture::new(&product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)));
         assert_eq!(actual, status, "{periods} instalments");
     }
 }
@@ -67,7 +67,7 @@ fn instalment_count_must_be_within_the_product_band() {
 /// Typical loans are stored in a compact form. A loan with extra features is folded from its events each
 /// time.
 #[test]
-fn loan_with_extra_features_is_expanded() {
+fn loan_with_extra_features_is_not_stored_in_compact_form() {
     let days_off = Holidays { days_off: vec![Day::parse("2026-10-01").unwrap()], ..Holidays::default() };
     for (product, expanded) in [
         (microloan(), 0),
@@ -76,7 +76,7 @@ fn loan_with_extra_features_is_expanded() {
     ] {
         let mut opening = opening(100_000);
         opening.terms.periods = Some(6);
-        let mut world = LoanTestWorld::new(&product);
+        let mut world = LoanFixture::new(&product);
         assert_eq!(
             world.apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening))),
             LoanStatus::Created
@@ -97,7 +97,7 @@ fn loan_cannot_override_a_fixed_instalment_count() {
         let mut opening = opening(100_000);
         opening.terms.periods = periods;
         let actual =
-            LoanTestWorld::new(&product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)));
+            LoanFixture::new(&product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)));
         assert_eq!(actual, status, "{periods:?} instalments");
     }
 }
@@ -147,7 +147,7 @@ fn product_without_newer_fields_encodes_as_in_first_release() {
 
 proptest! {
     #[test]
-    fn bands_compare_exactly(
+    fn rate_band_comparison_matches_exact_arithmetic(
         (rate, rate_over) in (0_u64..100_000, 1_u64..100_000),
         (bound, bound_over) in (0_u64..100_000, 1_u64..100_000),
         is_daily: bool,

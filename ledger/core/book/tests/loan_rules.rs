@@ -20,17 +20,17 @@ use fen_book::loan::view::LoanState;
 use fen_book::{AccountId, Amount, Behaviour};
 use fen_terms::{Accrual, Amortisation, Day, Grace, InterestMethod, LaterDraws, Period, PeriodUnit, Weekday};
 use std::sync::Arc;
-use world::{ANNA, LoanTestWorld, date, microloan, opening, percent};
+use world::{ANNA, LoanFixture, date, microloan, opening, percent};
 
 fn rule(amount: i128, share: &str) -> FeeRule {
     FeeRule { amount: Money::new(amount), percent: percent(share) }
 }
 
-fn due_dates(world: &LoanTestWorld) -> Vec<String> {
+fn due_dates(world: &LoanFixture) -> Vec<String> {
     world.view().rows.iter().map(|row| row.due_on.to_string()).collect()
 }
 
-fn settle(world: &mut LoanTestWorld, on: &str, amount: u128) -> LoanStatus {
+fn settle(world: &mut LoanFixture, on: &str, amount: u128) -> LoanStatus {
     let amount = Amount::new(amount);
     world.apply_action(on, LoanAction::Prepay { account_id: AccountId::ZERO, amount })
 }
@@ -47,7 +47,7 @@ fn fees_are_withheld_billed_and_charged_once_when_late() {
         instalment: Some(rule(300, "0")),
         late: Some(LateFee { rule: rule(1_000, "0"), after_days: 3 }),
     };
-    let mut world = LoanTestWorld::new(&Product { fees, ..microloan() });
+    let mut world = LoanFixture::new(&Product { fees, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(world.debit_balance(ANNA), -990_000, "1 % is withheld");
     assert_eq!(
@@ -79,7 +79,7 @@ fn fees_are_withheld_billed_and_charged_once_when_late() {
 #[test]
 fn full_settlement_drops_future_instalment_fees() {
     let fees = Fees { instalment: Some(rule(300, "0")), ..Fees::default() };
-    let mut world = LoanTestWorld::new(&Product { fees, ..microloan() });
+    let mut world = LoanFixture::new(&Product { fees, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     let payoff = world.view().payoff.get();
     assert_eq!(payoff, 1_000_300, "the current instalment's fee is owed");
@@ -91,7 +91,7 @@ fn full_settlement_drops_future_instalment_fees() {
 
 #[test]
 fn write_off_cannot_precede_the_last_draw() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-09-20");
     world.lend("2018-09-21", 500_000);
@@ -105,7 +105,7 @@ fn write_off_cannot_precede_the_last_draw() {
 #[test]
 fn prepayment_above_principal_pays_other_debts() {
     let prepayment = Prepayment::ShortenTerm;
-    let mut world = LoanTestWorld::new(&Product { prepayment, ..microloan() });
+    let mut world = LoanFixture::new(&Product { prepayment, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     let charge =
         LoanAction::Charge { kind: ChargeKind::Fee, amount: Amount::new(5_000), due_on: date("2018-12-11") };
@@ -122,7 +122,7 @@ fn prepayment_above_principal_pays_other_debts() {
 fn instalments_paid_in_advance_keep_their_principal_when_the_term_is_shortened() {
     let prepayment = Prepayment::ShortenTerm;
     let mut world =
-        LoanTestWorld::new(&Product { prepayment, in_advance: InAdvance::LastInstalments, ..microloan() });
+        LoanFixture::new(&Product { prepayment, in_advance: InAdvance::LastInstalments, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     let last =
         LoanAction::Repay { account_id: AccountId::ZERO, amount: Amount::new(400_000), in_advance: None };
@@ -135,8 +135,8 @@ fn instalments_paid_in_advance_keep_their_principal_when_the_term_is_shortened()
 }
 
 #[test]
-fn line_opening_is_reversible_while_undrawn() {
-    let mut world = LoanTestWorld::new(&microloan());
+fn credit_line_opening_is_reversible_while_undrawn() {
+    let mut world = LoanFixture::new(&microloan());
     let line = LoanAction::OpenLine(Box::new(opening(1_000_000)));
     assert_eq!(world.apply_action("2018-09-11", line.clone()), LoanStatus::Created);
     let opened = world.next_id;
@@ -156,7 +156,7 @@ fn line_opening_is_reversible_while_undrawn() {
 
 #[test]
 fn debt_is_reamortised_or_restructured_with_a_new_period() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-11-20");
     assert_eq!(world.view().standing.days_past_due, 41);
@@ -197,7 +197,7 @@ fn debt_is_reamortised_or_restructured_with_a_new_period() {
 fn settlement_can_charge_interest_to_the_next_due_date() {
     let product = Product { settlement_day: SettlementDay::BearsToNextDueDay, ..microloan() };
     for interest_on in [InterestOn::Schedule, InterestOn::Balance] {
-        let mut world = LoanTestWorld::new(&Product { interest_on, ..product.clone() });
+        let mut world = LoanFixture::new(&Product { interest_on, ..product.clone() });
         world.lend("2018-09-11", 1_000_000);
         assert_eq!(world.view().payoff.get(), 1_000_000, "no interest has accrued yet");
         world.day_end("2018-09-20");
@@ -212,7 +212,7 @@ fn settlement_can_charge_interest_to_the_next_due_date() {
 
 #[test]
 fn draw_after_maturity_gets_a_new_schedule() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     let line = LoanAction::OpenLine(Box::new(opening(1_000_000)));
     assert_eq!(world.apply_action("2018-09-11", line), LoanStatus::Created);
     world.lend("2018-09-11", 1_000_000);
@@ -241,7 +241,7 @@ fn draw_after_maturity_gets_a_new_schedule() {
 }
 
 #[test]
-fn line_restarts_after_maturity_for_any_terms() {
+fn credit_line_restarts_after_maturity_for_any_terms() {
     let base_terms = || microloan().terms;
     let per_period = || SpecifiedTerms { accrual: Some(Accrual::PerPeriod), ..base_terms() };
     let grace = Grace { principal: 2, interest: 1, interest_free: 1 };
@@ -256,7 +256,7 @@ fn line_restarts_after_maturity_for_any_terms() {
     let all = shapes.iter().flat_map(|terms| InterestOn::ALL.map(|interest_on| (terms, interest_on)));
     for (terms, interest_on) in all {
         let product = Product { terms: terms.clone(), interest_on, ..microloan() };
-        let mut old = LoanTestWorld::new(&product);
+        let mut old = LoanFixture::new(&product);
         old.lend("2018-09-11", 1_000_000);
         old.day_end("2019-02-10");
         old.fund_anna(500_000);
@@ -264,8 +264,8 @@ fn line_restarts_after_maturity_for_any_terms() {
         assert_eq!(settle(&mut old, "2019-02-11", payoff), LoanStatus::Created);
         old.day_end("2019-02-27");
         let first = old.view().rows.len();
-        let mut new = LoanTestWorld::new(&product);
-        let rows = |world: &LoanTestWorld, skipped: usize| -> Vec<_> {
+        let mut new = LoanFixture::new(&product);
+        let rows = |world: &LoanFixture, skipped: usize| -> Vec<_> {
             world.view().rows[skipped..].iter().map(|row| (row.due_on, row.due)).collect()
         };
         for (on, amount, until) in
@@ -283,7 +283,7 @@ fn line_restarts_after_maturity_for_any_terms() {
 
 #[test]
 fn restructuring_preserves_advance_payments() {
-    let mut world = LoanTestWorld::new(&Product { interest_on: InterestOn::Balance, ..microloan() });
+    let mut world = LoanFixture::new(&Product { interest_on: InterestOn::Balance, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(world.repay("2018-09-11", 250_000), LoanStatus::Created);
     assert_eq!(world.apply_action("2018-09-11", restructure("2018-10-20", 3)), LoanStatus::Created);
@@ -296,7 +296,7 @@ fn restructuring_preserves_advance_payments() {
 
 #[test]
 fn interest_on_balance_does_not_revive_restructured_debt() {
-    let mut world = LoanTestWorld::new(&Product { interest_on: InterestOn::Balance, ..microloan() });
+    let mut world = LoanFixture::new(&Product { interest_on: InterestOn::Balance, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-12-20");
     let owed = world.view().payoff;
@@ -310,7 +310,7 @@ fn interest_on_balance_does_not_revive_restructured_debt() {
 
 #[test]
 fn extended_loan_continues_from_shifted_due_dates() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     let shift = Some((date("2018-11-11"), date("2018-11-20")));
     let shifted = LoanAction::Reschedule(Reschedule { shift, ..Reschedule::default() });
@@ -325,7 +325,7 @@ fn down_payment_can_be_withheld_from_the_draw() {
     let terms = SpecifiedTerms { down_payment: Some(percent("20")), ..microloan().terms };
     let fees = Fees { disbursement: Some(rule(1_000, "0")), ..Fees::default() };
     let mut world =
-        LoanTestWorld::new(&Product { terms, fees, down_payment_from: DownPaymentFrom::Draw, ..microloan() });
+        LoanFixture::new(&Product { terms, fees, down_payment_from: DownPaymentFrom::Draw, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(world.debit_balance(ANNA), -(1_000_000 - 200_000 - 1_000));
     let view = world.view();
@@ -340,7 +340,7 @@ fn down_payment_can_be_withheld_from_the_draw() {
 #[test]
 fn intraday_settlement_recognises_interest_income_once() {
     let funders = vec![Funder { id: 1, share: percent("50") }];
-    let mut world = LoanTestWorld::new(&Product { funders, ..microloan() });
+    let mut world = LoanFixture::new(&Product { funders, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-09-20");
     assert_eq!(
@@ -379,7 +379,7 @@ fn due_dates_skip_non_business_days() {
         days_off: vec![Day::parse("2018-12-11").unwrap()],
         working_days: vec![],
     };
-    let mut world = LoanTestWorld::new(&Product { holidays: Some(Arc::new(holidays)), ..microloan() });
+    let mut world = LoanFixture::new(&Product { holidays: Some(Arc::new(holidays)), ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(due_dates(&world), ["2018-10-11", "2018-11-12", "2018-12-12", "2019-01-11", "2019-02-11"]);
     let interest: Vec<i128> = world.view().rows.iter().map(|row| row.due.interest.get()).collect();
@@ -402,7 +402,7 @@ fn subsidy_reduces_interest_up_to_the_borrower_cap() {
         share_max: percent("50"),
         borrower_max: Some(Money::new(2_000)),
     };
-    let mut world = LoanTestWorld::new(&Product { subsidy: Some(subsidy), ..microloan() });
+    let mut world = LoanFixture::new(&Product { subsidy: Some(subsidy), ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     // 1 of 18.25 points per year: 15,000 / 18.25 = 821.9, and so on, for a total of 2,504. The cap is 2,000.
     let subsidised: Vec<i128> = world.view().rows.iter().map(|row| row.subsidised.get()).collect();
@@ -413,7 +413,7 @@ fn subsidy_reduces_interest_up_to_the_borrower_cap() {
     assert_eq!(world.control_balance(Role::InterestIncome), -15_000);
     assert_eq!(world.repay("2018-10-11", 214_179), LoanStatus::Created);
     assert_eq!(world.view().rows[0].outstanding().total().get(), 0);
-    let second = |world: &mut LoanTestWorld| {
+    let second = |world: &mut LoanFixture| {
         world.next_id += 1;
         let act = LoanAction::Disburse(Box::new(opening(100_000)));
         world.submit(LoanOrder { id: world.next_id, loan_id: 2, effective_on: date("2018-10-11"), act })
@@ -426,7 +426,7 @@ fn subsidy_reduces_interest_up_to_the_borrower_cap() {
 #[test]
 fn subsidy_is_capped_at_its_share_of_interest() {
     let subsidy = Subsidy { party: 9, points: percent("10"), share_max: percent("50"), borrower_max: None };
-    let mut world = LoanTestWorld::new(&Product { subsidy: Some(subsidy), ..microloan() });
+    let mut world = LoanFixture::new(&Product { subsidy: Some(subsidy), ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(world.view().rows[0].subsidised, Money::new(7_500), "half, not ten points of 18.25");
     world.day_end("2018-09-20");
@@ -441,7 +441,7 @@ fn subsidy_is_capped_at_its_share_of_interest() {
 fn losses_and_recoveries_are_compensated_and_shared() {
     let compensation = Compensation { party: 8, share: percent("80"), loan_max: Some(Money::new(700_000)) };
     let funders = vec![Funder { id: 1, share: percent("50") }];
-    let mut world = LoanTestWorld::new(&Product { compensation: Some(compensation), funders, ..microloan() });
+    let mut world = LoanFixture::new(&Product { compensation: Some(compensation), funders, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(world.apply_action("2018-09-11", LoanAction::WriteOff), LoanStatus::Created);
     assert_eq!(
@@ -465,7 +465,7 @@ fn losses_and_recoveries_are_compensated_and_shared() {
 
 #[test]
 fn restructuring_respreads_overdue_amounts() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-12-20");
     let before = world.view();
@@ -495,7 +495,7 @@ fn restructuring_respreads_overdue_amounts() {
 
 #[test]
 fn interest_after_a_sale_belongs_to_the_buyer() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     world.book.set_behaviour(Behaviour::FIFTH);
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-10-10");
@@ -512,7 +512,7 @@ fn interest_after_a_sale_belongs_to_the_buyer() {
 
 #[test]
 fn day_end_writes_off_by_the_products_rule() {
-    let mut world = LoanTestWorld::new(&Product { write_off_days: Some(400), ..microloan() });
+    let mut world = LoanFixture::new(&Product { write_off_days: Some(400), ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2019-11-13");
     assert_eq!(world.view().state, LoanState::Active);
@@ -524,7 +524,7 @@ fn day_end_writes_off_by_the_products_rule() {
 #[test]
 fn closed_end_line_limits_redraws_and_draw_count() {
     let mut world =
-        LoanTestWorld::new(&Product { line: LineKind::ClosedEnd, draws_max: Some(2), ..microloan() });
+        LoanFixture::new(&Product { line: LineKind::ClosedEnd, draws_max: Some(2), ..microloan() });
     world.apply_action("2018-09-11", LoanAction::OpenLine(Box::new(opening(1_000_000))));
     let planned = world.view();
     assert_eq!((planned.state, planned.rows.len()), (LoanState::Approved, 5));
@@ -543,7 +543,7 @@ fn closed_end_line_limits_redraws_and_draw_count() {
 
 #[test]
 fn conflicting_retry_reports_the_first_difference() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     let opening = opening(1_000_000);
     let act = LoanAction::Disburse(Box::new(opening.clone()));
     let order = LoanOrder { id: 9, loan_id: 1, effective_on: date("2018-09-11"), act };
@@ -579,7 +579,7 @@ fn draw_after_early_settlement_accrues_from_its_date() {
     for (amortisation, settlement_day) in shapes.into_iter().flat_map(|shape| days.map(|day| (shape, day))) {
         let terms = SpecifiedTerms { amortisation: Some(amortisation), ..microloan().terms };
         let product = Product { settlement_day, terms, ..microloan() };
-        let mut world = LoanTestWorld::new(&product);
+        let mut world = LoanFixture::new(&product);
         world.fund_anna(1_000_000);
         let line = LoanAction::OpenLine(Box::new(opening(1_000_000)));
         assert_eq!(world.apply_action("2018-09-11", line), LoanStatus::Created);

@@ -1,8 +1,8 @@
 //! Loans that exist when behaviour version 6 takes effect: earlier events keep their results, new events
-//! follow the corrected rules, and the differences are reported. `LoanTestWorld` restores a checkpoint and audits it
+//! follow the corrected rules, and the differences are reported. `LoanFixture` restores a checkpoint and audits it
 //! after every command.
 
-use crate::world::{LoanTestWorld, date, microloan};
+use crate::world::{LoanFixture, date, microloan};
 use fen_book::Behaviour;
 use fen_book::loan::control::Role;
 use fen_book::loan::findings::LoanFinding;
@@ -11,8 +11,8 @@ use fen_book::loan::status::LoanStatus;
 
 /// Returns 10,000.00 at 0.05 % a day, of whose five instalments none was paid, on 20 July. Its interest is
 /// 155 + 112 + 93 + 60 + 31 = 451.00, and its penalties are 1.50 x (155 + 127 + 96 + 66 + 35) = 718.50.
-fn world_with_non_accrual_loan() -> LoanTestWorld {
-    let mut world = LoanTestWorld::new(&microloan());
+fn fixture_with_non_accrual_loan() -> LoanFixture {
+    let mut world = LoanFixture::new(&microloan());
     world.book.set_behaviour(Behaviour::FIFTH);
     assert_eq!(world.lend("2026-01-15", 1_000_000), LoanStatus::Created);
     world.day_end("2026-07-19");
@@ -20,13 +20,13 @@ fn world_with_non_accrual_loan() -> LoanTestWorld {
     world
 }
 
-fn findings(world: &LoanTestWorld) -> Vec<LoanFinding> {
+fn findings(world: &LoanFixture) -> Vec<LoanFinding> {
     world.book.loans().review_loans(world.book.accounts(), 0, u32::MAX)
 }
 
 #[test]
-fn earlier_write_off_keeps_its_result_and_is_reported_until_it_is_redone() {
-    let mut world = world_with_non_accrual_loan();
+fn pre_upgrade_write_off_is_unchanged_and_flagged_until_reposted() {
+    let mut world = fixture_with_non_accrual_loan();
     assert_eq!(findings(&world), []);
     assert_eq!(world.apply_action("2026-07-20", LoanAction::WriteOff), LoanStatus::Created);
     let event_id = world.next_id;
@@ -52,12 +52,12 @@ fn earlier_write_off_keeps_its_result_and_is_reported_until_it_is_redone() {
 }
 
 #[test]
-fn each_event_of_a_loan_follows_its_own_version() {
+fn each_loan_event_uses_its_own_behaviour_version() {
     let first_due_on = Some(date("2026-08-20"));
     let restructure =
         LoanAction::Reschedule(Reschedule { first_due_on, periods: Some(5), ..Reschedule::default() });
     for (behaviour, suspense) in [(Behaviour::FIFTH, 0), (Behaviour::SIXTH, -116_950)] {
-        let mut world = world_with_non_accrual_loan();
+        let mut world = fixture_with_non_accrual_loan();
         world.book.set_behaviour(behaviour);
         assert_eq!(world.apply_action("2026-07-20", restructure.clone()), LoanStatus::Created);
         world.book.set_behaviour(Behaviour::SIXTH);

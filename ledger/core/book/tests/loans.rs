@@ -16,11 +16,11 @@ use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount};
 use fen_terms::Day;
-use world::{ANNA, BOB, LoanTestWorld, date, microloan, opening, percent};
+use world::{ANNA, BOB, LoanFixture, date, microloan, opening, percent};
 
 #[test]
 fn microloan_runs_from_disbursement_to_final_instalment() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     assert_eq!(world.lend("2018-09-11", 1_000_000), LoanStatus::Created);
     assert_eq!(world.debit_balance(ANNA), -1_000_000);
     assert_eq!(world.control_balance(Role::Principal), 1_000_000);
@@ -52,7 +52,7 @@ fn microloan_runs_from_disbursement_to_final_instalment() {
 fn arrears_reclassify_the_loan_and_suspend_income() {
     let mut product = microloan();
     product.classes.provision = ["1", "3", "30", "60", "100"].map(percent);
-    let mut world = LoanTestWorld::new(&product);
+    let mut world = LoanFixture::new(&product);
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(world.control_balance(Role::Provision), -10_000);
     world.day_end("2018-10-11");
@@ -80,7 +80,7 @@ fn arrears_reclassify_the_loan_and_suspend_income() {
 #[test]
 fn backdated_repayment_equals_timely_repayment() {
     let control_balances = |late: bool| {
-        let mut world = LoanTestWorld::new(&microloan());
+        let mut world = LoanFixture::new(&microloan());
         world.lend("2018-09-11", 1_000_000);
         if !late {
             world.day_end("2018-10-10");
@@ -98,7 +98,7 @@ fn backdated_repayment_equals_timely_repayment() {
 
 #[test]
 fn reversal_restores_all_balances() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-10-20");
     let before: Vec<i128> = Role::ALL.iter().map(|role| world.control_balance(*role)).collect();
@@ -120,7 +120,7 @@ fn reversal_restores_all_balances() {
 
 #[test]
 fn recovery_is_capped_at_the_written_off_amount() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-10-10");
     assert_eq!(world.apply_action("2018-10-11", LoanAction::WriteOff), LoanStatus::Created);
@@ -139,7 +139,7 @@ fn recovery_is_capped_at_the_written_off_amount() {
 
 #[test]
 fn repayment_after_charge_off_is_a_recovery() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-10-10");
     assert_eq!(world.apply_action("2018-10-11", LoanAction::ChargeOff), LoanStatus::Created);
@@ -160,7 +160,7 @@ fn repayment_after_charge_off_is_a_recovery() {
 
 #[test]
 fn charges_waivers_overpayment_and_refund() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     world.lend("2018-09-11", 1_000_000);
     let fee =
         LoanAction::Charge { kind: ChargeKind::Fee, amount: Amount::new(500), due_on: date("2018-09-20") };
@@ -193,7 +193,7 @@ fn charges_waivers_overpayment_and_refund() {
 
 #[test]
 fn retry_with_same_id_is_idempotent() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     let action = LoanAction::Disburse(Box::new(opening(1_000_000)));
     let order = LoanOrder { id: 9, loan_id: 1, effective_on: date("2018-09-11"), act: action };
     assert_eq!(world.submit(order.clone()), LoanStatus::Created);
@@ -216,8 +216,8 @@ fn limits_are_enforced_at_disbursement() {
         regions: vec![],
         ends_on: Some(Day::parse("2018-12-31").unwrap()),
     };
-    let mut world = LoanTestWorld::new(&product);
-    let lend = |world: &mut LoanTestWorld, loan_id: u128, account_id: AccountId, amount: u128| {
+    let mut world = LoanFixture::new(&product);
+    let lend = |world: &mut LoanFixture, loan_id: u128, account_id: AccountId, amount: u128| {
         world.next_id += 1;
         let opening = Opening { account_id, ..opening(amount) };
         let action = LoanAction::Disburse(Box::new(opening));
@@ -237,8 +237,8 @@ fn limits_are_enforced_at_disbursement() {
 
 #[test]
 fn customer_record_and_closed_period_reject_loan_events() {
-    let mut world = LoanTestWorld::new(&microloan());
-    let lend = |world: &mut LoanTestWorld, on: &str, loan_id: u128, amount: u128| {
+    let mut world = LoanFixture::new(&microloan());
+    let lend = |world: &mut LoanFixture, on: &str, loan_id: u128, amount: u128| {
         world.next_id += 1;
         let action = LoanAction::Disburse(Box::new(opening(amount)));
         world.submit(LoanOrder { id: world.next_id, loan_id, effective_on: date(on), act: action })
@@ -268,7 +268,7 @@ fn customer_record_and_closed_period_reject_loan_events() {
 
 #[test]
 fn credit_line_can_be_redrawn() {
-    let mut world = LoanTestWorld::new(&microloan());
+    let mut world = LoanFixture::new(&microloan());
     assert_eq!(
         world.apply_action("2018-09-11", LoanAction::OpenLine(Box::new(opening(1_000_000)))),
         LoanStatus::Created
@@ -290,7 +290,7 @@ fn credit_line_can_be_redrawn() {
 fn funder_shares_are_exact_to_the_minor_unit() {
     let mut product = microloan();
     product.funders = vec![Funder { id: 1, share: percent("33.33") }, Funder { id: 2, share: percent("20") }];
-    let mut world = LoanTestWorld::new(&product);
+    let mut world = LoanFixture::new(&product);
     world.lend("2018-09-11", 1_000_001);
     assert_eq!(world.control_balance(Role::Funder0), 333_300);
     assert_eq!(world.control_balance(Role::Funder1), 200_000);
@@ -307,7 +307,7 @@ fn funder_shares_are_exact_to_the_minor_unit() {
 fn day_end_is_idempotent_and_auto_debits() {
     let mut product = microloan();
     product.collects = true;
-    let mut world = LoanTestWorld::new(&product);
+    let mut world = LoanFixture::new(&product);
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(world.day_end("2018-10-11"), LoanStatus::Created);
     assert_eq!(world.debit_balance(ANNA), -785_000, "collected on the due date");

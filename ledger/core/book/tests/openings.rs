@@ -134,7 +134,7 @@ fn overdraft_is_capped_at_its_limit() {
 }
 
 #[test]
-fn opening_is_atomic() {
+fn account_opening_with_balance_is_atomic() {
     let mut book = book_with_anna();
     let accounts_before = book.accounts().len();
     let base = AccountOpening {

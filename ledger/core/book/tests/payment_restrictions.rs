@@ -254,7 +254,7 @@ fn rule_allows_repayments_by_loan_account_code() {
 }
 
 #[test]
-fn rejected_repayment_burns_its_id() {
+fn rejected_repayment_consumes_its_id() {
     let mut bank = TestBank::new();
     assert_eq!(bank.apply_agreement_action(ANNA, hold(Amount::MAX)), "created");
     assert_eq!(bank.repay(1, 100), "exceeds_holds");

@@ -2,7 +2,7 @@
 //! and `--nocapture` prints the figures.
 
 use crate::against_model::Rng;
-use crate::world::{CASH, CNY, LoanTestWorld, MICROLOAN, date, microloan, percent};
+use crate::world::{CASH, CNY, LoanFixture, MICROLOAN, date, microloan, percent};
 use fen_book::home::{SLOTS, Slots};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
@@ -27,7 +27,7 @@ fn apply(book: &mut Book, command: &Command<'_>) {
 
 /// Builds a book of customers with random balances. The first `borrowers` of them have a loan.
 fn bank(customers: u128, borrowers: u128) -> Book {
-    let (mut book, mut rng) = (LoanTestWorld::new(&microloan()).book, Rng::new(1));
+    let (mut book, mut rng) = (LoanFixture::new(&microloan()).book, Rng::new(1));
     let mut amount = || Amount::new(50_000 + u128::from(rng.below(10_000_000)));
     let terms = SpecifiedTerms {
         rate: Some(Rate::annual(percent("12"))),
@@ -73,11 +73,11 @@ fn split(book: &mut Book, side: Side) {
     book.split_loans(&moving, side);
     let served = if side == Side::Parent { staying } else { moving };
     book.serve(&served, &served);
-    book.pack_unserved_customers();
+    book.pack_customers_of_other_shards();
 }
 
 #[test]
-fn both_sides_of_a_split_keep_at_most_60_percent() {
+fn each_shard_uses_at_most_60_percent_of_the_memory_after_a_split() {
     let customers = std::env::var("FEN_SPLIT_CUSTOMERS").map_or(CUSTOMERS, |text| text.parse().unwrap());
     let mut served_loans = 0;
     for side in [Side::Parent, Side::Child] {
@@ -105,7 +105,7 @@ fn both_sides_of_a_split_keep_at_most_60_percent() {
 }
 
 #[test]
-fn each_open_reservation_is_counted_on_one_side() {
+fn each_open_reservation_is_counted_on_one_shard_after_a_split() {
     let reserve = |number: u128| Transfer {
         id: TransferId::new(1_000 + number),
         debit_account_id: customer(number),
@@ -119,9 +119,9 @@ fn each_open_reservation_is_counted_on_one_side() {
     let counts = [Side::Parent, Side::Child].map(|side| {
         let mut book = bank(50, 0);
         apply(&mut book, &Command::CreateTransfers(&(10..50).map(reserve).collect::<Vec<_>>()));
-        assert_eq!(book.pendings().owned_len(), 40);
+        assert_eq!(book.pendings().owned_pending_count(), 40);
         split(&mut book, side);
-        book.pendings().owned_len()
+        book.pendings().owned_pending_count()
     });
     assert!(counts[0] > 0 && counts[1] > 0, "{counts:?}");
     assert_eq!(counts[0] + counts[1], 40);

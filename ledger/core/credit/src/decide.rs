@@ -218,8 +218,9 @@ impl Decider {
             request.subject.map_or_else(|| hash.get().to_vec(), |subject| subject.as_bytes().to_vec());
         let champion = (&self.champion, self.policy.bands.as_slice());
         let challenger = self.policy.challenger.as_ref().zip(self.challenger.as_ref());
-        let challenger_decides = challenger
-            .is_some_and(|(terms, scorer)| is_in_share(terms.share, scorer.model().hash(), &subject));
+        let challenger_decides = challenger.is_some_and(|(terms, scorer)| {
+            is_assigned_to_challenger(terms.share, scorer.model().hash(), &subject)
+        });
         let challenger = challenger.map(|(terms, scorer)| (scorer, terms.bands.as_slice()));
         let (deciding, shadowing) = match challenger {
             Some(challenger) if challenger_decides => (challenger, Some(champion)),
@@ -244,14 +245,14 @@ impl Decider {
         });
         let strongest = scorer.strongest_contributions(
             scratch,
-            supporting_direction(bands, band.outcome),
+            score_direction_for_outcome(bands, band.outcome),
             self.policy.reasons,
         );
         Decision {
             outcome,
             cause,
             score,
-            scale: scorer.model().score_kind(),
+            scale: scorer.model().score_scale(),
             band: &band.name,
             limit: limit.filter(|_| outcome != PolicyOutcome::Refuse),
             annual_rate: band.annual_rate.filter(|_| outcome != PolicyOutcome::Refuse),
@@ -320,7 +321,7 @@ fn band_for_score(bands: &[ScoreBand], score: Points) -> &ScoreBand {
 
 /// Returns the direction in which a feature must have moved the score to support the outcome: up, down, or
 /// either.
-fn supporting_direction(bands: &[ScoreBand], outcome: PolicyOutcome) -> Option<bool> {
+fn score_direction_for_outcome(bands: &[ScoreBand], outcome: PolicyOutcome) -> Option<bool> {
     let severity = |band: Option<&ScoreBand>| band.map(|band| band.outcome.severity());
     let is_higher_worse = match severity(bands.last()).cmp(&severity(bands.first())) {
         core::cmp::Ordering::Equal => return None,
@@ -332,7 +333,7 @@ fn supporting_direction(bands: &[ScoreBand], outcome: PolicyOutcome) -> Option<b
 
 /// Returns whether the challenger decides for this subject. It gets a fixed share of subjects, selected
 /// deterministically.
-fn is_in_share(share: Percent, challenger: FileHash, subject: &[u8]) -> bool {
+fn is_assigned_to_challenger(share: Percent, challenger: FileHash, subject: &[u8]) -> bool {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&challenger.get()).update(subject);
     let sample =

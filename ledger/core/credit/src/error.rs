@@ -15,7 +15,7 @@ pub struct FileError {
 
 impl FileError {
     /// Creates an error about the entire file.
-    pub(crate) fn whole_file(message: impl Into<String>) -> Self {
+    pub(crate) fn for_whole_file(message: impl Into<String>) -> Self {
         Self { line: None, field: String::new(), message: message.into() }
     }
 

@@ -17,7 +17,7 @@ pub fn open_model(path: &Path) -> Result<Model, FileError> {
             "the file was modified: it is named after its hash, but its hash is now {}",
             model.hash()
         );
-        return Err(FileError::whole_file(message));
+        return Err(FileError::for_whole_file(message));
     }
     Ok(model)
 }
@@ -48,7 +48,7 @@ pub fn store_model(path: &Path, directory: &Path) -> Result<PathBuf, FileError> 
         .and_then(|()| std::fs::write(&temp_path, &bytes))
         .and_then(|()| std::fs::rename(&temp_path, &stored_path));
     written.map_err(|error| {
-        FileError::whole_file(format!("{} cannot be written: {error}", stored_path.display()))
+        FileError::for_whole_file(format!("{} cannot be written: {error}", stored_path.display()))
     })?;
     Ok(stored_path)
 }
@@ -70,10 +70,10 @@ fn find_by_hash(directory: &Path, hash: FileHash) -> Result<PathBuf, FileError> 
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, FileError> {
-    let read_error = |error: std::io::Error| FileError::whole_file(format!("cannot be read: {error}"));
+    let read_error = |error: std::io::Error| FileError::for_whole_file(format!("cannot be read: {error}"));
     let size = std::fs::metadata(path).map_err(read_error)?.len();
     if usize::try_from(size).is_ok_and(|size| size <= FILE_BYTES_MAX) {
         return std::fs::read(path).map_err(read_error);
     }
-    Err(FileError::whole_file(format!("has {size} bytes; the limit is {FILE_BYTES_MAX}")))
+    Err(FileError::for_whole_file(format!("has {size} bytes; the limit is {FILE_BYTES_MAX}")))
 }

@@ -47,9 +47,9 @@ struct TreeNode {
     rule: u8,
 }
 
-const MISSING_LEFT: u8 = 1;
-const ZERO_LEFT: u8 = 2;
-const IN_SET_FLAG: u8 = 4;
+const MISSING_GOES_LEFT_FLAG: u8 = 1;
+const ZERO_GOES_LEFT_FLAG: u8 = 2;
+const CATEGORY_SPLIT_FLAG: u8 = 4;
 /// The value of `next` when the child is a leaf.
 const LEAF_MARKER: u32 = 1 << 31;
 
@@ -98,11 +98,11 @@ impl Forest {
     ) {
         let (threshold, rule) = match condition {
             SplitCondition::AtMost { threshold, missing_left, zero_left } => {
-                let missing = if missing_left { MISSING_LEFT } else { 0 };
-                (threshold, missing | if zero_left { ZERO_LEFT } else { 0 })
+                let missing = if missing_left { MISSING_GOES_LEFT_FLAG } else { 0 };
+                (threshold, missing | if zero_left { ZERO_GOES_LEFT_FLAG } else { 0 })
             }
             SplitCondition::InSet { first, words } => {
-                ((i64::from(first) << 32) | i64::from(words), IN_SET_FLAG)
+                ((i64::from(first) << 32) | i64::from(words), CATEGORY_SPLIT_FLAG)
             }
         };
         let next = children.map(|(child, _)| match child {
@@ -138,10 +138,10 @@ impl Forest {
 
     #[inline]
     fn goes_left(&self, node: &TreeNode, key: i64) -> bool {
-        if node.rule & IN_SET_FLAG != 0 {
+        if node.rule & CATEGORY_SPLIT_FLAG != 0 {
             return self.is_in_set(node.threshold, key);
         }
-        let special = if key == i64::MIN { MISSING_LEFT } else { ZERO_LEFT };
+        let special = if key == i64::MIN { MISSING_GOES_LEFT_FLAG } else { ZERO_GOES_LEFT_FLAG };
         if key == i64::MIN || key == 0 { node.rule & special != 0 } else { key <= node.threshold }
     }
 

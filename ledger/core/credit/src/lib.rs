@@ -61,10 +61,10 @@ pub use files::{open_model, open_policy, store_model};
 pub use hash::{DecisionHash, FeaturesHash, FileHash, RecordHash};
 pub use lightgbm::TREES_MAX;
 pub use model::{Contribution, FILE_BYTES_MAX, Model, ModelScale, Scorer, ScorerScratch};
-pub use policy::{BANDS_MAX, Challenger, Policy, PolicyOutcome, ScoreBand, TrialApprovalLimits};
+pub use policy::{Challenger, Policy, PolicyOutcome, SCORE_BANDS_MAX, ScoreBand, TrialApprovalLimits};
 pub use schema::{
     FEATURES_MAX, Feature, FeatureErrorKind, FeatureInput, FeatureKind, FeatureReader, FeatureSchema,
     FeatureValues, InvalidFeature, SchemaError,
 };
-pub use shared::{ConsentedRecord, FactSource};
+pub use shared::{ConsentedRecord, TrustedDataSource};
 pub use value::{FeatureValue, NotANumber, Points};

@@ -48,7 +48,9 @@ pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileError> {
     let mut trees = 0;
     while lines.peek().is_some_and(|line| line.text.starts_with("Tree=")) {
         if trees == TREES_MAX {
-            return Err(FileError::whole_file(format!("the model exceeds the limit of {TREES_MAX} trees")));
+            return Err(FileError::for_whole_file(format!(
+                "the model exceeds the limit of {TREES_MAX} trees"
+            )));
         }
         tree::read(&mut lines, &mut forest, &mut categorical_use)?;
         trees += 1;
@@ -67,7 +69,7 @@ pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileError> {
     }
     let pandas_categories = read_trailer(&mut lines, &header.version)?;
     if let Some((line, json)) = pandas_categories {
-        name_categories(line, json, &mut features)?;
+        assign_category_names(line, json, &mut features)?;
     }
     let LightGbmHeader { output, is_mean, version, .. } = header;
     Ok(LightGbmFile { features, forest, output, trees, is_mean, version })
@@ -82,7 +84,7 @@ fn check_complete(lines: &NumberedLines, trees: usize, header: &LightGbmHeader) 
         return Err(FileError::in_field("tree_sizes", message));
     }
     if trees == 0 {
-        return Err(FileError::whole_file("the model has no trees"));
+        return Err(FileError::for_whole_file("the model has no trees"));
     }
     let is_end = |text: &str| text == "end of trees" || text.starts_with("feature importances");
     match lines.peek() {
@@ -92,7 +94,7 @@ fn check_complete(lines: &NumberedLines, trees: usize, header: &LightGbmHeader) 
             "",
             format!("'{}' is not part of a tree", excerpt(line.text)),
         )),
-        None => Err(FileError::whole_file("the file is truncated after its last tree")),
+        None => Err(FileError::for_whole_file("the file is truncated after its last tree")),
     }
 }
 
@@ -108,7 +110,9 @@ fn read_trailer<'t>(
 ) -> Result<Option<(usize, &'t str)>, FileError> {
     const PANDAS_CATEGORICAL_PREFIX: &str = "pandas_categorical:";
     let truncated = || {
-        Err(FileError::whole_file("the file is truncated after its trees, where categories may be listed"))
+        Err(FileError::for_whole_file(
+            "the file is truncated after its trees, where categories may be listed",
+        ))
     };
     // Not every release that wrote v2 included the parameters.
     let (mut has_end, mut pandas_categories) = (version == "v2", None);
@@ -129,7 +133,7 @@ fn read_trailer<'t>(
 }
 
 /// Assigns the pandas category values to the categorical features.
-fn name_categories(line: usize, json: &str, features: &mut [Feature]) -> Result<(), FileError> {
+fn assign_category_names(line: usize, json: &str, features: &mut [Feature]) -> Result<(), FileError> {
     let lists: Option<Vec<Vec<&RawValue>>> = serde_json::from_str(json).map_err(|_| {
         FileError::at_line(
             line,

@@ -52,7 +52,7 @@ mod tests {
             }
         }
         assert_eq!(logistic(Points::ZERO, Points::ONE), Points::from_f64(0.5).unwrap());
-        assert_eq!(logistic(Points::new(i64::MAX), Points::PART_MAX), Points::ONE);
-        assert_eq!(logistic(Points::new(i64::MIN), Points::PART_MAX), Points::ZERO);
+        assert_eq!(logistic(Points::new(i64::MAX), Points::CONTRIBUTION_MAX), Points::ONE);
+        assert_eq!(logistic(Points::new(i64::MIN), Points::CONTRIBUTION_MAX), Points::ZERO);
     }
 }

@@ -55,7 +55,7 @@ impl Model {
     pub fn read(bytes: &[u8]) -> Result<Model, FileError> {
         if bytes.len() > FILE_BYTES_MAX {
             let message = format!("the file has {} bytes; the limit is {FILE_BYTES_MAX}", bytes.len());
-            return Err(FileError::whole_file(message));
+            return Err(FileError::for_whole_file(message));
         }
         let hash = FileHash::of_bytes(bytes);
         let text = &*decode_text(bytes)?;
@@ -68,10 +68,10 @@ impl Model {
         if text.trim_start().starts_with('{') {
             let message = "this file is JSON; expected a LightGBM model saved as text by save_model, or a \
                  scorecard in TOML";
-            return Err(FileError::whole_file(message));
+            return Err(FileError::for_whole_file(message));
         }
         if text.trim().is_empty() {
-            return Err(FileError::whole_file("the file is empty"));
+            return Err(FileError::for_whole_file("the file is empty"));
         }
         let scorecard::ParsedScorecard { name, features, card } = scorecard::read(text)?;
         Ok(Model { hash, name, features, body: ModelBody::Scorecard(card) })
@@ -109,7 +109,7 @@ impl Model {
     }
 
     /// Returns the scale of the model's scores.
-    pub fn score_kind(&self) -> ModelScale {
+    pub fn score_scale(&self) -> ModelScale {
         match &self.body {
             ModelBody::Trees { output: OutputTransform::Probability(_), .. } => ModelScale::Probability,
             ModelBody::Trees { output: OutputTransform::Sum, .. } => ModelScale::Sum,
@@ -119,7 +119,7 @@ impl Model {
 
     /// Returns whether the scores are probabilities from 0 to 1.
     pub fn is_probability(&self) -> bool {
-        self.score_kind() == ModelScale::Probability
+        self.score_scale() == ModelScale::Probability
     }
 }
 
@@ -146,20 +146,20 @@ pub(crate) fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, FileError> {
 #[derive(Clone, Debug)]
 pub struct Scorer {
     model: Model,
-    sources: Vec<FeatureSource>,
+    sources: Vec<FeatureMapping>,
     /// The minimum and maximum key of each feature in training.
     training_range: Vec<(i64, i64)>,
 }
 
 /// The mapping from a schema feature to a model feature.
 #[derive(Clone, Debug)]
-struct FeatureSource {
+struct FeatureMapping {
     schema_index: usize,
-    reading: FeatureReading,
+    reading: FeatureConversion,
 }
 
 #[derive(Clone, Debug)]
-enum FeatureReading {
+enum FeatureConversion {
     Number,
     Code,
     /// The model's own code for each value in the schema. A value that only another model knows is treated as
@@ -190,18 +190,18 @@ impl Scorer {
         let source = |feature: &Feature| {
             let schema_index = schema.index_of(&feature.name)?;
             let reading = match (&feature.kind, &schema.features().get(schema_index)?.kind) {
-                (FeatureKind::Number, _) => FeatureReading::Number,
-                (FeatureKind::Code, _) => FeatureReading::Code,
+                (FeatureKind::Number, _) => FeatureConversion::Number,
+                (FeatureKind::Code, _) => FeatureConversion::Code,
                 (FeatureKind::OneOf(model_values), FeatureKind::OneOf(schema_values)) => {
                     let code = |text: &String| model_values.iter().position(|value| value == text);
                     let code = |text| code(text).and_then(|code| i64::try_from(code).ok());
-                    FeatureReading::Listed(
+                    FeatureConversion::Listed(
                         schema_values.iter().map(|text| code(text).unwrap_or(i64::MIN)).collect(),
                     )
                 }
                 (FeatureKind::OneOf(_), FeatureKind::Number | FeatureKind::Code) => return None,
             };
-            Some(FeatureSource { schema_index, reading })
+            Some(FeatureMapping { schema_index, reading })
         };
         let sources = model.features.iter().map(source).collect::<Option<_>>()?;
         let training_range = model.features.iter().map(|feature| match feature.training_range {
@@ -225,9 +225,9 @@ impl Scorer {
         scratch.row.extend(self.sources.iter().map(|source| {
             let value = values.get(source.schema_index).copied().unwrap_or(FeatureValue::MISSING);
             match &source.reading {
-                FeatureReading::Number => value.comparison_key(),
-                FeatureReading::Code => value.category_code().map_or(i64::MIN, i64::from),
-                FeatureReading::Listed(codes) => {
+                FeatureConversion::Number => value.comparison_key(),
+                FeatureConversion::Code => value.category_code().map_or(i64::MIN, i64::from),
+                FeatureConversion::Listed(codes) => {
                     let code = value.category_code().and_then(|code| codes.get(usize::try_from(code).ok()?));
                     code.copied().unwrap_or(i64::MIN)
                 }

@@ -35,7 +35,7 @@
 
 use crate::error::FileError;
 use crate::hash::FileHash;
-use crate::shared::FactSource;
+use crate::shared::TrustedDataSource;
 use crate::value::{Points, parse_finite_double};
 use core::fmt;
 use data_encoding::BASE64URL_NOPAD;
@@ -44,7 +44,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 
 /// The maximum number of bands, and of reasons in a decision.
-pub const BANDS_MAX: usize = 100;
+pub const SCORE_BANDS_MAX: usize = 100;
 
 /// The outcome of a decision.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Deserialize)]
@@ -153,7 +153,7 @@ pub struct Policy {
     /// The approval limits while the model is on trial.
     pub sandbox: Option<TrialApprovalLimits>,
     /// The third parties that supply data.
-    pub sources: Vec<FactSource>,
+    pub sources: Vec<TrustedDataSource>,
     /// For each restricted feature, the index of the only source that may supply it. This is looked up for
     /// every feature of every application.
     source_by_feature: BTreeMap<String, usize>,
@@ -189,7 +189,7 @@ struct PolicyConfig {
     stopped: bool,
     stop_file: Option<String>,
     #[serde(default)]
-    unseen: Unseen,
+    unseen: UnseenValueAction,
     reasons: Option<usize>,
     #[serde(default)]
     words: BTreeMap<String, String>,
@@ -220,7 +220,7 @@ struct SourceConfig {
 
 #[derive(Deserialize, Default, PartialEq, Eq)]
 #[serde(rename_all = "snake_case")]
-enum Unseen {
+enum UnseenValueAction {
     #[default]
     Accept,
     Refer,
@@ -258,8 +258,8 @@ impl Policy {
             return Err(FileError::in_field("ledger", message));
         };
         let reasons = file.reasons.unwrap_or(4);
-        if reasons > BANDS_MAX {
-            return Err(FileError::in_field("reasons", format!("must be at most {BANDS_MAX}")));
+        if reasons > SCORE_BANDS_MAX {
+            return Err(FileError::in_field("reasons", format!("must be at most {SCORE_BANDS_MAX}")));
         }
         let challenger = file.challenger.map(|config| parse_challenger(&config)).transpose()?;
         let sources = parse_fact_sources(file.sources)?;
@@ -276,7 +276,7 @@ impl Policy {
             automatic_up_to: parse_money("automatic_up_to", &file.automatic_up_to)?,
             is_stopped: file.stopped,
             stop_file: file.stop_file,
-            refers_unseen: file.unseen == Unseen::Refer,
+            refers_unseen: file.unseen == UnseenValueAction::Refer,
             reasons,
             reason_texts: file.words,
             challenger,
@@ -286,7 +286,7 @@ impl Policy {
     }
 
     /// Returns the only source that may supply a feature, if it is restricted.
-    pub fn source_of(&self, feature: &str) -> Option<&FactSource> {
+    pub fn required_source_of(&self, feature: &str) -> Option<&TrustedDataSource> {
         self.sources.get(*self.source_by_feature.get(feature)?)
     }
 }
@@ -300,8 +300,8 @@ fn parse_sandbox_limits(config: &SandboxConfig) -> Result<TrialApprovalLimits, F
     Ok(TrialApprovalLimits { approvals: config.approvals, amount, last_day: last_day.flatten() })
 }
 
-fn parse_fact_sources(config: Vec<SourceConfig>) -> Result<Vec<FactSource>, FileError> {
-    let mut sources: Vec<FactSource> = Vec::with_capacity(config.len());
+fn parse_fact_sources(config: Vec<SourceConfig>) -> Result<Vec<TrustedDataSource>, FileError> {
+    let mut sources: Vec<TrustedDataSource> = Vec::with_capacity(config.len());
     for (index, SourceConfig { name, key, purpose, features }) in config.into_iter().enumerate() {
         let reject = |field: &str, message: &str| {
             Err(FileError::in_field(format!("sources[{index}].{field}"), message))
@@ -317,7 +317,7 @@ fn parse_fact_sources(config: Vec<SourceConfig>) -> Result<Vec<FactSource>, File
         if features.is_empty() || features.iter().any(is_taken) {
             return reject("features", "is empty, or contains a feature of another source");
         }
-        sources.push(FactSource { name, key, purpose, features });
+        sources.push(TrustedDataSource { name, key, purpose, features });
     }
     Ok(sources)
 }
@@ -341,8 +341,8 @@ fn parse_bands(field: &str, config: &[BandConfig]) -> Result<Vec<ScoreBand>, Fil
             message,
         ))
     };
-    if config.is_empty() || config.len() > BANDS_MAX {
-        return Err(FileError::in_field(field, format!("must have 1 to {BANDS_MAX} bands")));
+    if config.is_empty() || config.len() > SCORE_BANDS_MAX {
+        return Err(FileError::in_field(field, format!("must have 1 to {SCORE_BANDS_MAX} bands")));
     }
     let mut bands: Vec<ScoreBand> = Vec::with_capacity(config.len());
     for (index, band) in config.iter().enumerate() {

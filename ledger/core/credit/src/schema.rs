@@ -313,11 +313,11 @@ const ERRORS_MAX: usize = 20;
 impl<'s> FeatureReader<'s> {
     /// Creates a reader for a schema.
     pub fn new(schema: &'s FeatureSchema) -> FeatureReader<'s> {
-        Self::with_order(schema, Vec::new())
+        Self::with_input_order(schema, Vec::new())
     }
 
-    /// Creates a reader that starts from the input [order](FeatureReader::into_order) of an earlier reader.
-    pub fn with_order(schema: &'s FeatureSchema, mut order: Vec<usize>) -> FeatureReader<'s> {
+    /// Creates a reader that starts from the input [order](FeatureReader::into_input_order) of an earlier reader.
+    pub fn with_input_order(schema: &'s FeatureSchema, mut order: Vec<usize>) -> FeatureReader<'s> {
         let count = schema.features.len();
         if order.len() != count || order.iter().any(|index| *index >= count) {
             order = (0..count).collect();
@@ -326,7 +326,7 @@ impl<'s> FeatureReader<'s> {
     }
 
     /// Returns the last input order, for callers that cannot keep the reader.
-    pub fn into_order(self) -> Vec<usize> {
+    pub fn into_input_order(self) -> Vec<usize> {
         self.order
     }
 

@@ -129,7 +129,10 @@ pub(crate) fn read(text: &str) -> Result<ParsedScorecard, FileError> {
 
 fn points_from_f64(field: &str, double: f64) -> Result<Points, FileError> {
     Points::from_f64(double).ok_or_else(|| {
-        FileError::in_field(field, format!("{double} points are out of range (at most {})", Points::PART_MAX))
+        FileError::in_field(
+            field,
+            format!("{double} points are out of range (at most {})", Points::CONTRIBUTION_MAX),
+        )
     })
 }
 

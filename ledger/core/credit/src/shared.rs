@@ -26,13 +26,13 @@ use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
 /// The maximum number of signed records per decision.
-pub const SHARED_MAX: usize = 32;
+pub const SIGNED_RECORDS_MAX: usize = 32;
 /// The maximum size of a record.
 const RECORD_BYTES_MAX: usize = 64 << 10;
 
 /// A trusted source of shared data, and the features that it may provide.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct FactSource {
+pub struct TrustedDataSource {
     /// The source's name, as it appears in its records.
     pub name: String,
     /// The source's public key.
@@ -138,7 +138,7 @@ impl Consent {
 /// Returns the first check that failed. In that case nothing from the record was added.
 pub fn verify_record(
     record: &str,
-    (sources, customer, now): (&[FactSource], &str, u64),
+    (sources, customer, now): (&[TrustedDataSource], &str, u64),
     reader: &mut FeatureReader,
 ) -> Result<ConsentedRecord, SharedRecordError> {
     let malformed = |reason: &str| SharedRecordError::Malformed(reason.to_owned());
@@ -178,7 +178,7 @@ pub fn verify_record(
 /// Whether a consent covers this use.
 fn check_consent(
     claims: &Claims,
-    source: &FactSource,
+    source: &TrustedDataSource,
     (customer, now): (&str, u64),
 ) -> Result<(), SharedRecordError> {
     if claims.sub != customer {

@@ -10,7 +10,7 @@ use core::fmt;
 pub struct FeatureValue(i64);
 
 /// `LightGBM` treats any magnitude up to its `1e-35f` as zero.
-const ZERO_MAX: i64 = 1.000_000_018_002_509_5e-35_f64.to_bits().cast_signed();
+const ZERO_THRESHOLD: i64 = 1.000_000_018_002_509_5e-35_f64.to_bits().cast_signed();
 
 /// The mask for all bits of a double except the sign.
 const MAGNITUDE_MASK: u64 = u64::MAX >> 1;
@@ -33,7 +33,7 @@ impl FeatureValue {
     /// Converts a double. NaN becomes the missing value.
     pub fn new(double: f64) -> FeatureValue {
         let value = Self::from_threshold(double);
-        if value.0.unsigned_abs() <= ZERO_MAX.unsigned_abs() { Self::ZERO } else { value }
+        if value.0.unsigned_abs() <= ZERO_THRESHOLD.unsigned_abs() { Self::ZERO } else { value }
     }
 
     /// Converts a double for use as a threshold, without rounding small values to zero.
@@ -124,7 +124,7 @@ impl Points {
     pub const ONE: Points = Points(10_000_000_000);
     /// The maximum contribution of one tree or characteristic. A thousand of them can be summed without
     /// overflow.
-    pub const PART_MAX: Points = Points(900_000 * Self::ONE.0);
+    pub const CONTRIBUTION_MAX: Points = Points(900_000 * Self::ONE.0);
 
     /// Creates points from units of 10^-10.
     pub const fn new(units: i64) -> Points {
@@ -136,10 +136,10 @@ impl Points {
         self.0
     }
 
-    /// Converts a double, rounding half to even. Returns `None` beyond [`Self::PART_MAX`].
+    /// Converts a double, rounding half to even. Returns `None` beyond [`Self::CONTRIBUTION_MAX`].
     pub fn from_f64(double: f64) -> Option<Points> {
         let points = Points(Self::scale_to_integer(double, 10)?);
-        (points.0.unsigned_abs() <= Self::PART_MAX.0.unsigned_abs()).then_some(points)
+        (points.0.unsigned_abs() <= Self::CONTRIBUTION_MAX.0.unsigned_abs()).then_some(points)
     }
 
     /// Parses a decimal, rounding to the nearest unit.
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn codes_are_integers() {
+    fn category_codes_are_non_negative_integers() {
         let code = |text: &str| FeatureValue::parse(text).unwrap().category_code();
         assert_eq!(code("0"), Some(0));
         assert_eq!(code("17.0"), Some(17));

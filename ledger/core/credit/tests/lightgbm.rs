@@ -135,7 +135,7 @@ fn corrupted_files_never_panic() {
         let mut changed = original.clone();
         changed[position] = b"0 9-.=\n1e"[step % 9];
         if let Ok(model) = Model::read(&changed)
-            && model.features().iter().map(|feature| &feature.name).eq(common::NAMED.iter())
+            && model.features().iter().map(|feature| &feature.name).eq(common::NAMED_CATEGORY_FEATURES.iter())
         {
             score_rows(&model, &sample_rows);
         }

@@ -10,7 +10,7 @@ use fen_credit::{
 };
 use fen_terms::Money;
 
-const CARD: &str = r#"
+const SCORECARD: &str = r#"
 [scorecard]
 name = "Instalment loans"
 base = 300
@@ -23,7 +23,7 @@ feature = "home"
 values = { own = 40, rent = 20, parents = 25.5 }
 "#;
 
-const OTHER_CARD: &str = r#"
+const OTHER_SCORECARD: &str = r#"
 [scorecard]
 [[characteristic]]
 feature = "home"
@@ -55,7 +55,7 @@ periods = 12
 
 fn decider(policy: &str) -> Result<Decider, FileError> {
     Decider::new(Policy::read(policy.as_bytes())?, |name| {
-        Model::read(if name == "card" { CARD.as_bytes() } else { OTHER_CARD.as_bytes() })
+        Model::read(if name == "card" { SCORECARD.as_bytes() } else { OTHER_SCORECARD.as_bytes() })
     })
 }
 
@@ -135,7 +135,7 @@ fn stopped_policy_refers_every_case() {
 }
 
 #[test]
-fn challenger_shadows_or_decides_its_share() {
+fn challenger_model_runs_in_shadow_or_decides_its_share() {
     let with = |share: &str| {
         let lines = "[[challenger.bands]]\nbelow = 0\ndecision = \"refuse\"\n[[challenger.bands]]\ndecision = \"refer\"\n";
         decider(&format!("{POLICY}[challenger]\nmodel = \"other\"\nshare = {share}\n{lines}")).unwrap()
@@ -228,7 +228,7 @@ fn scorecard_errors_name_the_field() {
         ("values = {", "bands = [{points = 1}]\nvalues = {", "home: must have either bands or values"),
         ("base", "basis", "line 4: unknown field `basis`"),
     ] {
-        let error = Model::read(CARD.replacen(from, to, 1).as_bytes()).unwrap_err().to_string();
+        let error = Model::read(SCORECARD.replacen(from, to, 1).as_bytes()).unwrap_err().to_string();
         assert!(error.starts_with(expected), "{error}");
     }
 }
@@ -269,7 +269,7 @@ fn every_invalid_feature_is_reported() {
 fn models_are_found_next_to_policy_by_name_or_hash() {
     let directory = std::env::temp_dir().join(format!("fen-credit-{}", std::process::id()));
     std::fs::create_dir_all(&directory).unwrap();
-    std::fs::write(directory.join("card"), CARD).unwrap();
+    std::fs::write(directory.join("card"), SCORECARD).unwrap();
     std::fs::write(directory.join("policy.toml"), POLICY).unwrap();
     assert_eq!(open_policy(&directory.join("policy.toml")).unwrap().policy().name, "Consumer loans");
 
@@ -278,7 +278,7 @@ fn models_are_found_next_to_policy_by_name_or_hash() {
     std::fs::write(directory.join("by-hash.toml"), POLICY.replace("\"card\"", &format!("\"{hash}\"")))
         .unwrap();
     assert!(open_policy(&directory.join("by-hash.toml")).is_ok());
-    std::fs::write(&stored, CARD.replace("300", "500")).unwrap();
+    std::fs::write(&stored, SCORECARD.replace("300", "500")).unwrap();
     let error = open_policy(&directory.join("by-hash.toml")).unwrap_err();
     assert!(error.message.starts_with("the file was modified: it is named after its hash"), "{error}");
     std::fs::remove_dir_all(&directory).unwrap();

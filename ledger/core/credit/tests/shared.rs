@@ -11,7 +11,7 @@ use fen_credit::{
 };
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 
-const CARD: &[u8] = br#"
+const SCORECARD: &[u8] = br#"
 [scorecard]
 [[characteristic]]
 feature = "months_insured"
@@ -32,7 +32,7 @@ fn key(seed: u8) -> Ed25519KeyPair {
     Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap()
 }
 
-fn signed(claims: &str, signer: &Ed25519KeyPair) -> String {
+fn signed_token(claims: &str, signer: &Ed25519KeyPair) -> String {
     let part = |text: &str| BASE64.encode(text.as_bytes());
     let text = format!("{}.{}", part(r#"{"alg":"EdDSA","typ":"JWT"}"#), part(claims));
     let signature = BASE64.encode(signer.sign(text.as_bytes()).as_ref());
@@ -47,7 +47,7 @@ fn decider() -> Decider {
          [[sources]]\nname = \"social-insurance\"\npurpose = \"credit\"\nfeatures = [\"months_insured\"]\nkey = \"{}\"\n",
         BASE64.encode(key(7).public_key().as_ref())
     );
-    Decider::new(Policy::read(policy.as_bytes()).unwrap(), |_| Model::read(CARD)).unwrap()
+    Decider::new(Policy::read(policy.as_bytes()).unwrap(), |_| Model::read(SCORECARD)).unwrap()
 }
 
 fn read(
@@ -64,7 +64,7 @@ fn read(
 #[test]
 fn signed_fact_is_scored_and_covered_by_decision_hash() {
     let decider = decider();
-    let (features, shared) = read(&decider, &signed(CLAIMS, &key(7)), NOW).unwrap();
+    let (features, shared) = read(&decider, &signed_token(CLAIMS, &key(7)), NOW).unwrap();
     assert_eq!(shared.consent, 0x0192_f0a1_0000_7000_8000_0000_0000_0001);
     let list = [shared];
     let with = DecisionRequest { shared: &list, ..DecisionRequest::new(&features) };
@@ -80,7 +80,7 @@ fn signed_fact_is_scored_and_covered_by_decision_hash() {
 fn invalid_records_are_rejected() {
     let decider = decider();
     let rejection_for = |claims: &str, seed: u8, now: u64| {
-        read(&decider, &signed(claims, &key(seed)), now).unwrap_err().to_string()
+        read(&decider, &signed_token(claims, &key(seed)), now).unwrap_err().to_string()
     };
     let changed = |from: &str, to: &str| {
         assert!(CLAIMS.contains(from), "{from}");
@@ -105,19 +105,19 @@ fn invalid_records_are_rejected() {
         "contains 'home', which the policy does not accept from this source"
     );
     assert!(changed("\"exp\"", "\"end\"").starts_with("is not a valid signed record: missing field `exp`"));
-    let valid = signed(CLAIMS, &key(7));
+    let valid = signed_token(CLAIMS, &key(7));
     for record in ["", "a.b", "a.b.c.d", &valid[..valid.len() - 9], &valid.replace('.', "..")] {
         assert!(read(&decider, record, NOW).is_err(), "{record}");
     }
 }
 
 #[test]
-fn full_sandbox_refers_approvals() {
+fn approvals_are_referred_once_the_trial_limit_is_reached() {
     let decider = decider();
     let sandbox = decider.policy().sandbox.unwrap();
     assert_eq!((sandbox.approvals, sandbox.amount.get()), (5, 3_000_000));
     assert_eq!(sandbox.last_day.unwrap().to_string(), "2026-12-31");
-    let (features, _) = read(&decider, &signed(CLAIMS, &key(7)), NOW).unwrap();
+    let (features, _) = read(&decider, &signed_token(CLAIMS, &key(7)), NOW).unwrap();
     let request = DecisionRequest { is_sandbox_full: true, ..DecisionRequest::new(&features) };
     let decision = decider.decide(&request, &mut ScorerScratch::default());
     assert_eq!((decision.outcome, decision.cause), (PolicyOutcome::Refer, OutcomeCause::Sandbox));

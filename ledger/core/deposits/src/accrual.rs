@@ -5,7 +5,7 @@
 //! happens.
 
 use crate::breakdown_line::BreakdownLine;
-use crate::flow::{BalanceTimeline, entries_strictly_between, incomplete_month_part_start};
+use crate::flow::{BalanceTimeline, entries_strictly_between, incomplete_month_window_start};
 use crate::rate::{AnnualRate, InterestDenominator};
 use crate::terms::{
     BalanceRule, ChangeRule, ChargedOverdraft, Compounding, DepositTerms, MinimumBy, RoundedEach, Tier,
@@ -102,7 +102,7 @@ impl InterestTotals {
 
 impl InterestTotals {
     /// Adds a day's rounding difference to its last line.
-    fn round_last(&mut self, rounding_difference: &BigInt, scale: &InterestDenominator) {
+    fn add_rounding_to_last_line(&mut self, rounding_difference: &BigInt, scale: &InterestDenominator) {
         let one = &self.one * &scale.denominator;
         if let Some(line) = self.breakdown.as_mut().and_then(|breakdown| breakdown.lines.last_mut()) {
             line.interest = line.interest.saturating_add(fraction_to_millionths(rounding_difference, &one));
@@ -133,19 +133,21 @@ impl RoundingPeriod<'_> {
     /// Sums the period's interest exactly. If `breakdown` is set, also collects lines, and its value selects
     /// one line per day.
     fn sum_interest(&self, breakdown: Option<bool>) -> Option<InterestTotals> {
-        let average_days = match self.terms.balance {
-            BalanceRule::Average => self.average_days(),
+        let days_in_average = match self.terms.balance {
+            BalanceRule::Average => self.days_in_average(),
             BalanceRule::EndOfDay | BalanceRule::LowestFrom10th | BalanceRule::HalfMonths => 1,
         };
-        let earns_until = incomplete_month_part_start(self.terms.balance, self.to);
-        let mut sums = self.zeroed_totals(average_days);
+        let earns_until = incomplete_month_window_start(self.terms.balance, self.to);
+        let mut sums = self.zeroed_totals(days_in_average);
         sums.breakdown = breakdown.map(|_| BreakdownWriter { until: self.to, days: 0, lines: Vec::new() });
         let each_day = breakdown == Some(true) || self.terms.rounding.each == RoundedEach::Day;
-        let bearing_balances = self.bearing_balances(average_days);
-        let has_minimum = self.has_minimum();
+        let interest_bearing_balances = self.interest_bearing_balances(days_in_average);
+        let meets_minimum_balance = self.meets_minimum_balance();
         let mut from = self.from;
         for to in &self.compounded_on {
-            for (start, end) in self.constant_interest_intervals(&bearing_balances, from, *to, each_day) {
+            for (start, end) in
+                self.constant_interest_intervals(&interest_bearing_balances, from, *to, each_day)
+            {
                 let ticks_end = if self.terms.compounding == Compounding::Daily { self.to } else { *to };
                 let ticks = self.terms.effective_day_count().year_fraction_numerator(
                     start,
@@ -158,13 +160,18 @@ impl RoundingPeriod<'_> {
                         (end, self.terms.effective_day_count().ticks_to_days(start, end, ticks));
                     breakdown.lines.len()
                 });
-                if has_minimum && start < earns_until {
-                    self.add_credit(&mut sums, &balance_on(&bearing_balances, start), start, ticks)?;
+                if meets_minimum_balance && start < earns_until {
+                    self.add_credit_interest(
+                        &mut sums,
+                        &balance_on(&interest_bearing_balances, start),
+                        start,
+                        ticks,
+                    )?;
                 }
-                self.add_overdraft(&mut sums, start, ticks)?;
+                self.add_overdraft_interest(&mut sums, start, ticks)?;
                 if sums.breakdown.as_ref().is_some_and(|breakdown| breakdown.lines.len() == lines) {
-                    let amount =
-                        balance_on(&bearing_balances, start) * &sums.one_per_day + self.earning * &sums.one;
+                    let amount = balance_on(&interest_bearing_balances, start) * &sums.one_per_day
+                        + self.earning * &sums.one;
                     sums.add_line(start, AnnualRate::ZERO, (&amount, &BigInt::ZERO), self.scale);
                 }
             }
@@ -176,13 +183,13 @@ impl RoundingPeriod<'_> {
         Some(sums)
     }
 
-    /// Returns zeroed totals, scaled so that an average over `average_days` is an integer.
-    fn zeroed_totals(&self, average_days: i128) -> InterestTotals {
+    /// Returns zeroed totals, scaled so that an average over `days_in_average` is an integer.
+    fn zeroed_totals(&self, days_in_average: i128) -> InterestTotals {
         let unit_denominator = BigInt::from(self.terms.rounding.to.divisor());
         let changed = self.terms.changes.iter().map(|change| change.tiers.len());
         let tiers = changed.chain([self.terms.tiers.len()]).max().unwrap_or(1);
         InterestTotals {
-            one: &unit_denominator * average_days,
+            one: &unit_denominator * days_in_average,
             one_per_day: unit_denominator,
             compounded: vec![BigInt::ZERO; tiers],
             compounded_overdraft: BigInt::ZERO,
@@ -193,30 +200,33 @@ impl RoundingPeriod<'_> {
     }
 
     /// Returns the number of days in the average.
-    fn average_days(&self) -> i128 {
+    fn days_in_average(&self) -> i128 {
         i128::from(self.from.max(self.opened_on).days_until(self.to).max(1))
     }
 
     /// Returns the interest-bearing balance from each date on. An average is given as the sum over its days.
-    fn bearing_balances(&self, average_days: i128) -> Vec<(Day, BigInt)> {
+    fn interest_bearing_balances(&self, days_in_average: i128) -> Vec<(Day, BigInt)> {
         match self.terms.balance {
             BalanceRule::Average => {
                 let sum = self.flow.balance_days(self.from, self.to, self.earning);
-                vec![(self.from, sum - BigInt::from(self.earning) * average_days)]
+                vec![(self.from, sum - BigInt::from(self.earning) * days_in_average)]
             }
             rule @ (BalanceRule::EndOfDay | BalanceRule::LowestFrom10th | BalanceRule::HalfMonths) => {
-                let bearing_balances = self.flow.qualifying_balances(rule, self.from, self.to);
-                bearing_balances.into_iter().map(|(day, amount)| (day, BigInt::from(amount))).collect()
+                let interest_bearing_balances = self.flow.qualifying_balances(rule, self.from, self.to);
+                interest_bearing_balances
+                    .into_iter()
+                    .map(|(day, amount)| (day, BigInt::from(amount)))
+                    .collect()
             }
         }
     }
 
     /// Returns whether the average balance reaches the minimum, if the terms require that.
-    fn has_minimum(&self) -> bool {
+    fn meets_minimum_balance(&self) -> bool {
         match self.terms.minimum {
             Some(minimum) if minimum.by == MinimumBy::Average => {
                 let sum = self.flow.balance_days(self.from, self.to, self.earning);
-                sum >= BigInt::from(minimum.amount.get()) * self.average_days()
+                sum >= BigInt::from(minimum.amount.get()) * self.days_in_average()
             }
             Some(_) | None => true,
         }
@@ -225,14 +235,16 @@ impl RoundingPeriod<'_> {
     /// Splits a range into runs of days with the same interest, or into single days.
     fn constant_interest_intervals(
         &self,
-        bearing_balances: &[(Day, BigInt)],
+        interest_bearing_balances: &[(Day, BigInt)],
         from: Day,
         to: Day,
         each_day: bool,
     ) -> Vec<(Day, Day)> {
         let mut starts = vec![from];
         starts.extend(
-            entries_strictly_between(bearing_balances, |(day, _)| *day, from, to).iter().map(|(day, _)| *day),
+            entries_strictly_between(interest_bearing_balances, |(day, _)| *day, from, to)
+                .iter()
+                .map(|(day, _)| *day),
         );
         starts.extend(self.flow.changes_within(from, to).map(|(day, _)| day));
         if self.terms.change_rule == ChangeRule::ByDays {
@@ -263,7 +275,13 @@ impl RoundingPeriod<'_> {
 
     /// Adds the interest on an amount and on its compounded interest. Unposted interest is not part of the
     /// balance: it counts towards no tier or minimum, and earns the rate of the tier that produced it.
-    fn add_credit(&self, sums: &mut InterestTotals, amount: &BigInt, day: Day, ticks: i64) -> Option<()> {
+    fn add_credit_interest(
+        &self,
+        sums: &mut InterestTotals,
+        amount: &BigInt,
+        day: Day,
+        ticks: i64,
+    ) -> Option<()> {
         let units = |money: Money| BigInt::from(money.get()) * &sums.one;
         let mut balance = amount * &sums.one_per_day + self.earning * &sums.one;
         let is_below_minimum = self
@@ -306,8 +324,8 @@ impl RoundingPeriod<'_> {
         let tier_interest: Vec<(usize, BigInt)> = tier_interest.collect();
         if self.terms.rounding.each == RoundedEach::Day {
             let exact = tier_interest.iter().map(|(_, interest)| interest).sum();
-            let rounding_difference = self.rounded_day(sums, &exact)? - exact;
-            sums.round_last(&rounding_difference, self.scale);
+            let rounding_difference = self.round_daily_interest(sums, &exact)? - exact;
+            sums.add_rounding_to_last_line(&rounding_difference, self.scale);
             *sums.tiers.get_mut(reached)? += rounding_difference;
         }
         for (index, interest) in tier_interest {
@@ -316,7 +334,7 @@ impl RoundingPeriod<'_> {
         Some(())
     }
 
-    fn add_overdraft(&self, sums: &mut InterestTotals, day: Day, ticks: i64) -> Option<()> {
+    fn add_overdraft_interest(&self, sums: &mut InterestTotals, day: Day, ticks: i64) -> Option<()> {
         let Some(overdraft) = self.terms.overdraft else { return Some(()) };
         let free = BigInt::from(overdraft.free.get());
         let charged =
@@ -328,7 +346,7 @@ impl RoundingPeriod<'_> {
             };
             let interest = &charged * self.scale.interest_numerator(overdraft.annual_rate, ticks);
             let is_rounded = self.terms.rounding.each == RoundedEach::Day;
-            let interest = if is_rounded { self.rounded_day(sums, &interest)? } else { interest };
+            let interest = if is_rounded { self.round_daily_interest(sums, &interest)? } else { interest };
             sums.add_line(day, overdraft.annual_rate, (&charged, &interest), self.scale);
             sums.overdraft += interest;
         }
@@ -336,7 +354,7 @@ impl RoundingPeriod<'_> {
     }
 
     /// Rounds one day's interest, keeping the same denominator.
-    fn rounded_day(&self, sums: &InterestTotals, interest: &BigInt) -> Option<BigInt> {
+    fn round_daily_interest(&self, sums: &InterestTotals, interest: &BigInt) -> Option<BigInt> {
         let rounding = self.terms.rounding;
         let denominator = &sums.one * &self.scale.denominator;
         let parts = rounding.to.round(rounding.mode, interest, denominator.magnitude())?;
@@ -379,7 +397,7 @@ pub(crate) fn simple_interest(terms: &DepositTerms, amount: i128, on: Day, ticks
         earning: 0,
     };
     let mut sums = period.zeroed_totals(1);
-    period.add_credit(&mut sums, &BigInt::from(amount), on, ticks)?;
+    period.add_credit_interest(&mut sums, &BigInt::from(amount), on, ticks)?;
     Some(period.round_interest(&sums)?.on_credit)
 }
 

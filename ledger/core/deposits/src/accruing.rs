@@ -58,8 +58,8 @@ pub struct Accrued {
 impl Accrued {
     /// Adds or subtracts other accrued interest.
     pub fn add(&mut self, other: &Self, is_addition: bool) {
-        self.on_credit.add_sum(&other.on_credit, is_addition);
-        self.on_overdraft.add_sum(&other.on_overdraft, is_addition);
+        self.on_credit.add_or_subtract_sum(&other.on_credit, is_addition);
+        self.on_overdraft.add_or_subtract_sum(&other.on_overdraft, is_addition);
     }
 }
 
@@ -128,7 +128,7 @@ impl Accruing<'_> {
                 .and_then(|interest| interest.checked_mul(ticks.into()))
             {
                 Some(interest) => to.add(interest),
-                None => to.add_big(BigInt::from(sum) * rate * ticks),
+                None => to.add_bigint(BigInt::from(sum) * rate * ticks),
             };
             for (sum, tier) in shares.tiers.iter().zip(self.tiers_on(start)) {
                 add(&mut accrued.on_credit, *sum, tier.annual_rate.parts());

@@ -29,24 +29,24 @@ impl AnnualYield {
     pub(crate) fn compound(interest: i128, balance: AverageBalance, days: u32) -> Option<AnnualYield> {
         let after = balance.sum.checked_add(interest.checked_mul(i128::from(balance.days))?)?;
         let common = gcd(DAYS_PER_YEAR, days);
-        Self::from_growth(balance.sum, after, (DAYS_PER_YEAR / common, days / common))
+        Self::from_balance_growth(balance.sum, after, (DAYS_PER_YEAR / common, days / common))
     }
 
     /// Computes `(1 + interest / balance / days x days of a period) ^ periods - 1`. This applies to a span
     /// shorter than one of the year's compounding `periods`, within which the rate does not compound. See
     /// Part II, B of the appendix.
-    pub(crate) fn within_period(
+    pub(crate) fn yield_for_partial_period(
         interest: i128,
         balance: AverageBalance,
         periods: u32,
     ) -> Option<AnnualYield> {
         let before = balance.sum.checked_mul(i128::from(periods))?;
         let after = before.checked_add(interest.checked_mul(i128::from(DAYS_PER_YEAR))?)?;
-        Self::from_growth(before, after, (periods, 1))
+        Self::from_balance_growth(before, after, (periods, 1))
     }
 
     /// Computes `(after / before) ^ (times / days) - 1`.
-    fn from_growth(before: i128, after: i128, (times, days): (u32, u32)) -> Option<AnnualYield> {
+    fn from_balance_growth(before: i128, after: i128, (times, days): (u32, u32)) -> Option<AnnualYield> {
         let above_zero = |sum: i128| u128::try_from(sum).ok().filter(|sum| *sum > 0).map(BigUint::from);
         let (before, after) = (above_zero(before)?, above_zero(after)?);
         let (before, after) = (before.pow(times), after.pow(times));

@@ -7,7 +7,7 @@
 use crate::breakdown_line::{BreakdownLine, MILLION};
 use crate::interval::total_withholding_tax;
 use crate::rate::AnnualRate;
-use crate::settle::{EarlyWithdrawnAmount, each_period};
+use crate::settle::{EarlyWithdrawnAmount, visit_interest_periods};
 use crate::status::DepositStatus;
 use crate::terms::{Deposit, TakenBack};
 use fen_terms::Day;
@@ -57,7 +57,7 @@ pub fn breakdown_with_reversals(
     }
     let mut result: Vec<InterestBreakdown> = Vec::new();
     let mut part_on = None;
-    each_period(deposit, reversals, &mut |part, period, posted| {
+    visit_interest_periods(deposit, reversals, &mut |part, period, posted| {
         let interest = posted.earned.on_credit + posted.earned.on_overdraft;
         let lines = period.breakdown_lines(each_day).ok_or(DepositStatus::AmountTooLarge)?;
         let previous_part_on = part_on;
@@ -69,7 +69,8 @@ pub fn breakdown_with_reversals(
         };
         if previous_part_on != part_on {
             let opened_on = deposit.opened_on;
-            let lines = if part.posted == 0 { Vec::new() } else { vec![already_paid_line(opened_on, part)] };
+            let lines =
+                if part.posted == 0 { Vec::new() } else { vec![already_paid_interest_line(opened_on, part)] };
             let interest = part.posted.saturating_neg();
             result.push(InterestBreakdown {
                 from: opened_on,
@@ -92,7 +93,7 @@ pub fn breakdown_with_reversals(
 }
 
 /// Returns the line for interest already posted on an amount before it was withdrawn early.
-fn already_paid_line(opened_on: Day, part: &EarlyWithdrawnAmount) -> BreakdownLine {
+fn already_paid_interest_line(opened_on: Day, part: &EarlyWithdrawnAmount) -> BreakdownLine {
     BreakdownLine {
         from: opened_on,
         to: part.on,
@@ -132,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_add_up_to_what_is_posted() {
+    fn breakdown_lines_add_up_to_the_posted_interest() {
         let overdraft = Overdraft { annual_rate: AnnualRate::parse("12").unwrap(), free: Money::new(10_000) };
         let plain = DepositTerms {
             tiers: vec![sample_tier(0, "0.5"), sample_tier(400_000, "1.5")],
@@ -164,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn each_part_of_a_balance_has_its_line() {
+    fn each_balance_tier_has_its_own_breakdown_line() {
         let terms = DepositTerms {
             tiers: vec![sample_tier(0, "0.5"), sample_tier(400_000, "1.5")],
             tier_rule: TierRule::ByParts,

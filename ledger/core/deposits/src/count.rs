@@ -94,7 +94,7 @@ impl Counting {
             }
             Self::Days(DayCount::ActualActual) => Clock::DaysOfYears.at(to) - Clock::DaysOfYears.at(from),
             Self::Days(DayCount::Thirty360 | DayCount::Thirty365 | DayCount::EurobondBasis) => {
-                thirty_day_number(to) - thirty_day_number(from)
+                day_number_30_360(to) - day_number_30_360(from)
             }
             Self::Days(DayCount::BondBasis) => {
                 let ticks_to_end = |day| DayCount::BondBasis.year_fraction(day, end).numerator;
@@ -123,7 +123,7 @@ fn days_of_months(opened_on: Day, from: Day, to: Day) -> u64 {
 }
 
 /// Converts a date to a day number with 30-day months, treating the 31st as the 30th.
-fn thirty_day_number(day: Day) -> i64 {
+fn day_number_30_360(day: Day) -> i64 {
     let (year, month, day) = day.ymd();
     i64::from(year) * 360 + i64::from(month) * 30 + i64::from(day.min(30))
 }

@@ -17,12 +17,12 @@ impl ExactInterest {
         });
     }
 
-    pub(crate) fn add_big(&mut self, amount: BigInt) {
+    pub(crate) fn add_bigint(&mut self, amount: BigInt) {
         self.overflow += amount;
     }
 
     /// Adds or subtracts another sum.
-    pub(crate) fn add_sum(&mut self, other: &Self, is_addition: bool) {
+    pub(crate) fn add_or_subtract_sum(&mut self, other: &Self, is_addition: bool) {
         match other.inline.checked_neg() {
             _ if is_addition => self.add(other.inline),
             Some(negated) => self.add(negated),
@@ -61,13 +61,13 @@ mod tests {
         let mut lowest = ExactInterest::default();
         lowest.add(i128::MIN);
         let mut adjusted = sum.clone();
-        adjusted.add_sum(&lowest, false);
+        adjusted.add_or_subtract_sum(&lowest, false);
         assert_eq!(adjusted.total(), BigInt::from(i128::MAX) * 3 - i128::MIN);
-        adjusted.add_sum(&lowest, true);
+        adjusted.add_or_subtract_sum(&lowest, true);
         assert_eq!(adjusted, sum, "equal sums compare equal regardless of representation");
-        adjusted.add_sum(&sum, false);
+        adjusted.add_or_subtract_sum(&sum, false);
         assert_eq!(adjusted, ExactInterest::default());
-        adjusted.add_big(BigInt::from(7));
+        adjusted.add_bigint(BigInt::from(7));
         adjusted.add(-7);
         assert_eq!(adjusted, ExactInterest::default());
     }

@@ -68,7 +68,7 @@ impl NonEarningInterest {
 
     /// Returns the total interest withdrawn since the flow started, which the flow treats as still on
     /// deposit.
-    pub(crate) fn left_on_deposit(&self) -> i128 {
+    pub(crate) fn withdrawn_interest_total(&self) -> i128 {
         self.sum
     }
 
@@ -164,7 +164,7 @@ impl BalanceTimeline {
     pub(crate) fn restore_withdrawn_interest(&mut self, paid: &mut NonEarningInterest, until: Day) {
         while let Some((on, _)) = self.steps.get(paid.steps).copied().filter(|(on, _)| *on < until) {
             if self.reversals.iter().any(|reversal| reversal.since() == on) {
-                *paid = self.recalculate_paid(paid, on);
+                *paid = self.recalculate_paid_interest(paid, on);
             }
             paid.withdraw_from_interest(on, self.net_withdrawal_at(paid.steps, on));
             if let Some((_, balance)) = self.steps.get_mut(paid.steps) {
@@ -176,7 +176,7 @@ impl BalanceTimeline {
 
     /// Recalculates the paid interest at the start of a day, as if the payments reversed by then had never
     /// been made.
-    fn recalculate_paid(&self, before: &NonEarningInterest, today: Day) -> NonEarningInterest {
+    fn recalculate_paid_interest(&self, before: &NonEarningInterest, today: Day) -> NonEarningInterest {
         let mut paid = NonEarningInterest { steps: before.steps, ..NonEarningInterest::default() };
         let mut booked = before.booked.iter().copied().peekable();
         for (index, (on, _)) in self.steps.iter().enumerate().take(before.steps) {
@@ -227,7 +227,7 @@ impl BalanceTimeline {
     }
 
     /// Returns the balance before `from`, less all withdrawals from `from` up to but excluding `to`.
-    fn opening_less_withdrawals(&self, from: Day, to: Day) -> i128 {
+    fn opening_balance_less_withdrawals(&self, from: Day, to: Day) -> i128 {
         let steps = self.balances_between(from.plus_days(-1).unwrap_or(from), to);
         let withdrawals = steps
             .iter()
@@ -268,7 +268,7 @@ impl BalanceTimeline {
             }),
             BalanceRule::HalfMonths => {
                 qualifying_balances_by_window(from, to, &[1, 16], |start, end| match self.half_month {
-                    HalfMonthBalance::ByValueDate => self.opening_less_withdrawals(start, end),
+                    HalfMonthBalance::ByValueDate => self.opening_balance_less_withdrawals(start, end),
                     HalfMonthBalance::Lowest => {
                         self.lowest_balance_between(start.plus_days(-1).unwrap_or(start), end)
                     }
@@ -279,7 +279,7 @@ impl BalanceTimeline {
 }
 
 /// Returns the first day of the part of a month that is still incomplete at `to`, and so earns nothing.
-pub(crate) fn incomplete_month_part_start(rule: BalanceRule, to: Day) -> Day {
+pub(crate) fn incomplete_month_window_start(rule: BalanceRule, to: Day) -> Day {
     let first = first_of_month(to);
     match rule {
         BalanceRule::EndOfDay | BalanceRule::Average => to,

@@ -3,7 +3,7 @@
 use crate::annual::{AnnualYield, AverageBalance, DAYS_PER_YEAR};
 use crate::flow::BalanceTimeline;
 use crate::posting::{Posting, PostingKind};
-use crate::settle::{DepositPostings, WithdrawalSource, calculate_postings, separate_part_movement};
+use crate::settle::{DepositPostings, WithdrawalSource, calculate_postings, early_withdrawal_movement};
 use crate::status::DepositStatus;
 use crate::terms::{Backdated, Compounding, Deposit, Movement, TakenBack};
 use fen_terms::Day;
@@ -52,7 +52,7 @@ pub fn interest_with_reversals(
     };
     let total_interest =
         total_of_kind(&lines, PostingKind::Interest) - total_of_kind(&lines, PostingKind::TakenBack);
-    let part = separate_part_movement(deposit);
+    let part = early_withdrawal_movement(deposit);
     let all_movements: Vec<Movement> = deposit.movements.iter().copied().chain(part).collect();
     let balance =
         all_movements.iter().map(|movement| movement.amount).chain(lines.iter().map(Posting::signed)).sum();
@@ -168,7 +168,7 @@ fn annual_yield(deposit: &Deposit, flow: &BalanceTimeline, interest: i128) -> Op
     if is_paid_out && years > 0 {
         AnnualYield::simple(interest, balance, days)
     } else if let Some(periods) = periods_before_first_compounding(deposit, to) {
-        AnnualYield::within_period(interest, balance, periods)
+        AnnualYield::yield_for_partial_period(interest, balance, periods)
     } else {
         AnnualYield::compound(interest, balance, days)
     }

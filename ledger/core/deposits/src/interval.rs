@@ -73,8 +73,8 @@ impl DepositInterval<'_> {
         let has_idle_interest = self.terms.compounding == Compounding::None && self.flow.has_withdrawals();
         let (mut flow, mut paid) = (Cow::Borrowed(self.flow), self.paid.clone());
         // A month's lowest balance applies to the whole month.
-        let follows_months = self.terms.balance.follows_months();
-        let mut from = if follows_months { first_of_month(self.from) } else { self.from };
+        let depends_on_day_of_month = self.terms.balance.depends_on_day_of_month();
+        let mut from = if depends_on_day_of_month { first_of_month(self.from) } else { self.from };
         let (mut earning, mut sum) = (self.earning, 0_i128);
         while from < self.until {
             let regular = self.posting_end_after(from);
@@ -91,7 +91,7 @@ impl DepositInterval<'_> {
             on_period(&period, &posting)?;
             sum = sum
                 .checked_add(posting.net_amount())
-                .filter(is_in_range)
+                .filter(is_safe_from_overflow)
                 .ok_or(DepositStatus::AmountTooLarge)?;
             if self.compounds_within(from, to) {
                 earning = self.earning + sum;
@@ -106,15 +106,15 @@ impl DepositInterval<'_> {
             }
             let closing = flow.balance_on(last);
             if has_idle_interest {
-                let net_interest = self.earning + sum - paid.left_on_deposit();
-                if self.needs_cap(paid.remaining(), closing + net_interest) {
+                let net_interest = self.earning + sum - paid.withdrawn_interest_total();
+                if self.must_cap_non_earning_interest(paid.remaining(), closing + net_interest) {
                     earning = net_interest - paid.cap_at_balance(closing + net_interest);
                 }
             } else if self.terms.term.is_none() && !self.compounds_within(from, to) {
                 // Apply the same cap to interest that will compound later.
                 let net_interest = self.earning + sum;
                 let (idle, balance) = (net_interest - earning, closing + net_interest);
-                if self.needs_cap(idle, balance) {
+                if self.must_cap_non_earning_interest(idle, balance) {
                     earning = net_interest - idle.clamp(0, balance.max(0));
                 }
             }
@@ -127,7 +127,7 @@ impl DepositInterval<'_> {
     /// Returns whether non-earning interest must be capped at the balance. Interest that covered an overdraft
     /// is no longer in the account, and charges for an agreed overdraft do not compound. An account without
     /// an agreed overdraft may still have a limit.
-    fn needs_cap(&self, idle: i128, balance: i128) -> bool {
+    fn must_cap_non_earning_interest(&self, idle: i128, balance: i128) -> bool {
         let may_be_overdrawn = self.terms.term.is_none() && self.flow.has_withdrawals();
         self.terms.overdraft.is_some() || may_be_overdrawn && idle > balance.max(0)
     }
@@ -176,7 +176,7 @@ impl DepositInterval<'_> {
         let is_savings = self.terms.term.is_none() && self.terms.posting.every != PostingEvery::End;
         match self.terms.posting.last_day {
             Some(last_day) => PeriodAnchor::Calendar { last_day },
-            None if is_savings || self.terms.balance.follows_months() => {
+            None if is_savings || self.terms.balance.depends_on_day_of_month() => {
                 PeriodAnchor::Calendar { last_day: 31 }
             }
             None => PeriodAnchor::Opening(self.from),
@@ -255,7 +255,7 @@ impl DepositInterval<'_> {
 
 /// Returns whether an amount is far enough below 128 bits that sums of postings and movements cannot
 /// overflow.
-pub(crate) fn is_in_range(sum: &i128) -> bool {
+pub(crate) fn is_safe_from_overflow(sum: &i128) -> bool {
     sum.unsigned_abs() < 1 << 96
 }
 

@@ -7,7 +7,7 @@ use crate::accrual::{EarnedPeriodInterest, all_annual_rates};
 use crate::fast_path;
 use crate::flow::{BalanceTimeline, HalfMonthBalance, NonEarningInterest};
 use crate::grid::first_of_month;
-use crate::interval::{DepositInterval, is_in_range};
+use crate::interval::{DepositInterval, is_safe_from_overflow};
 use crate::rate::InterestDenominator;
 use crate::status::DepositStatus;
 use crate::terms::DepositTerms;
@@ -61,7 +61,11 @@ impl RunningDeposit<'_> {
     /// Returns the first day of the first period. It may precede the opening date, because a month's lowest
     /// balance applies to the whole month.
     pub fn first_day(&self) -> Day {
-        if self.terms.balance.follows_months() { first_of_month(self.opened_on) } else { self.opened_on }
+        if self.terms.balance.depends_on_day_of_month() {
+            first_of_month(self.opened_on)
+        } else {
+            self.opened_on
+        }
     }
 
     /// Returns the end of the period that starts on `from`, or `None` if interest is posted only at the end.
@@ -92,7 +96,7 @@ impl RunningDeposit<'_> {
         if from >= to {
             return Ok(PeriodInterest::default());
         }
-        if !balances.iter().all(|(_, balance)| is_in_range(balance)) {
+        if !balances.iter().all(|(_, balance)| is_safe_from_overflow(balance)) {
             return Err(DepositStatus::AmountTooLarge);
         }
         let EarnedInPeriod { on_credit, on_overdraft, tax } =

@@ -135,7 +135,7 @@ fn split_early_withdrawals(
             ordinary.push(Movement { amount: early_amount - withdrawn, ..*movement });
         }
     }
-    if let Some(separate_part) = separate_part_movement(deposit) {
+    if let Some(separate_part) = early_withdrawal_movement(deposit) {
         if separate_part.on < matures_on {
             early_withdrawals.push(EarlyWithdrawal {
                 on: separate_part.on,
@@ -172,7 +172,7 @@ fn find_withdrawal_covering_early_amount(deposit: &Deposit, part: i128) -> Optio
 }
 
 /// Returns the early part as a movement, unless the movements already include it.
-pub(crate) fn separate_part_movement(deposit: &Deposit) -> Option<Movement> {
+pub(crate) fn early_withdrawal_movement(deposit: &Deposit) -> Option<Movement> {
     let part = i128::try_from(deposit.terms.early?.part?.get()).unwrap_or(i128::MAX);
     let on = deposit.closed_on.unwrap_or(deposit.through);
     let is_separate = find_withdrawal_covering_early_amount(deposit, part).is_none();
@@ -199,13 +199,13 @@ fn build_interval<'a>(
 }
 
 /// Returns the total interest of the postings before a day.
-fn sum_before(postings: &[PostedInterestAndTax], day: Option<Day>) -> i128 {
+fn interest_posted_before(postings: &[PostedInterestAndTax], day: Option<Day>) -> i128 {
     let before = postings.iter().filter(|posted| day.is_none_or(|day| posted.on < day));
     before.map(|posted| posted.earned.on_credit + posted.earned.on_overdraft).sum()
 }
 
 /// An interval of a term deposit with no early withdrawal.
-pub(crate) struct TermStage {
+pub(crate) struct TermDepositInterval {
     /// The balances, as if the amounts withdrawn earlier had never been deposited.
     flow: BalanceTimeline,
     /// The date range of the stage's postings. The last stage is open-ended.
@@ -238,7 +238,7 @@ pub(crate) struct TermDepositCalculation<'a> {
     /// Paid interest that does not earn interest.
     paid: NonEarningInterest,
     on_overdraft: i128,
-    stages: Vec<TermStage>,
+    stages: Vec<TermDepositInterval>,
 }
 
 impl<'a> TermDepositCalculation<'a> {
@@ -329,16 +329,16 @@ impl<'a> TermDepositCalculation<'a> {
             let days = (since, Some(withdrawal.on));
             since = withdrawal.on;
             if amount == 0 && withdrawal.amount.is_some() {
-                self.stages.push(TermStage { flow: self.flow.clone(), days, part: None });
+                self.stages.push(TermDepositInterval { flow: self.flow.clone(), days, part: None });
                 continue;
             }
             // A full withdrawal covers everything that was ever on deposit.
             let cut = if withdrawal.amount.is_some() { amount } else { i128::MAX };
             let (part, rest) = self.flow.split_at_amount(cut);
             let planned_rest = run_on(&rest, self.settles)?;
-            let before = sum_before(&planned.postings, Some(withdrawal.on))
-                - sum_before(&planned_rest.postings, Some(withdrawal.on));
-            let settled = settle_early(self.deposit, &part, withdrawal.on, amount, before)?;
+            let before = interest_posted_before(&planned.postings, Some(withdrawal.on))
+                - interest_posted_before(&planned_rest.postings, Some(withdrawal.on));
+            let settled = settle_early_withdrawal(self.deposit, &part, withdrawal.on, amount, before)?;
             if withdraws_interest_first {
                 paid.book_net_interest(withdrawal.on, settled.iter().map(Posting::signed).sum());
             }
@@ -346,7 +346,7 @@ impl<'a> TermDepositCalculation<'a> {
             planned = planned_rest;
             let flow = core::mem::replace(&mut self.flow, rest);
             let part = Some(EarlyWithdrawnAmount { flow: part, on: withdrawal.on, amount, posted: before });
-            self.stages.push(TermStage { flow, days, part });
+            self.stages.push(TermDepositInterval { flow, days, part });
         }
         let rest = planned.postings.iter().filter(|posted| posted.on >= since);
         if withdraws_interest_first && !early_withdrawals.is_empty() {
@@ -356,7 +356,11 @@ impl<'a> TermDepositCalculation<'a> {
         self.lines.sort_by_key(|line| line.on);
         self.on_overdraft = total_overdraft_interest(&planned.postings);
         if early_withdrawals.last().is_none_or(|withdrawal| withdrawal.amount.is_some()) {
-            self.stages.push(TermStage { flow: self.flow.clone(), days: (since, None), part: None });
+            self.stages.push(TermDepositInterval {
+                flow: self.flow.clone(),
+                days: (since, None),
+                part: None,
+            });
         }
         let mut paid =
             if early_withdrawals.is_empty() { planned.paid } else { paid.rebased(&planned.flow, self.until) };
@@ -414,7 +418,7 @@ pub(crate) type PeriodVisitor<'a> = &'a mut dyn FnMut(
 
 /// Visits each period of a deposit by value date, in posting order. Amounts withdrawn early have their own
 /// periods under the early withdrawal terms.
-pub(crate) fn each_period(
+pub(crate) fn visit_interest_periods(
     deposit: &Deposit,
     reversals: &[TakenBack],
     visit: PeriodVisitor<'_>,
@@ -432,7 +436,7 @@ pub(crate) fn each_period(
         matures_on,
         WithdrawalSource::InterestFirst(&[]),
     )?;
-    for TermStage { flow, days: (since, end), part } in &term.stages {
+    for TermDepositInterval { flow, days: (since, end), part } in &term.stages {
         build_interval(&deposit.terms, flow, (opened_on, term.until), term.settles).calculate_postings_with(
             &mut |period, posted| {
                 let is_in_stage = posted.on >= *since && end.is_none_or(|end| posted.on < end);
@@ -440,7 +444,7 @@ pub(crate) fn each_period(
             },
         )?;
         if let (Some(part), Some(early)) = (part, deposit.terms.early) {
-            let terms = early_terms(&deposit.terms, early, (opened_on, part.on));
+            let terms = early_withdrawal_terms(&deposit.terms, early, (opened_on, part.on));
             build_interval(&terms, &part.flow, (opened_on, part.on), true)
                 .calculate_postings_with(&mut |period, posted| visit(Some(part), period, posted))?;
         }
@@ -454,7 +458,7 @@ pub(crate) fn each_period(
 }
 
 /// Returns the postings for an early withdrawal on which `before` has already been posted as interest.
-fn settle_early(
+fn settle_early_withdrawal(
     deposit: &Deposit,
     part: &BalanceTimeline,
     on: Day,
@@ -462,8 +466,11 @@ fn settle_early(
     before: i128,
 ) -> Result<Vec<Posting>, DepositStatus> {
     let Some(early) = deposit.terms.early else { return Ok(Vec::new()) };
-    let terms = early_terms(&deposit.terms, early, (deposit.opened_on, on));
-    let earned = sum_before(&calculate_interval(&terms, part, deposit.opened_on, on, true)?.postings, None);
+    let terms = early_withdrawal_terms(&deposit.terms, early, (deposit.opened_on, on));
+    let earned = interest_posted_before(
+        &calculate_interval(&terms, part, deposit.opened_on, on, true)?.postings,
+        None,
+    );
     let difference = earned - before;
     let tax = total_withholding_tax(&deposit.terms, difference).ok_or(DepositStatus::AmountTooLarge)?;
     let penalty = forfeited_interest(deposit, early, on, amount)?;
@@ -475,7 +482,7 @@ fn settle_early(
 }
 
 /// Returns the terms that apply to the time that an early withdrawal was held.
-fn early_terms(terms: &DepositTerms, early: Early, (opened_on, on): (Day, Day)) -> DepositTerms {
+fn early_withdrawal_terms(terms: &DepositTerms, early: Early, (opened_on, on): (Day, Day)) -> DepositTerms {
     let mut terms = terms.clone();
     let annual_rate = match early.way {
         EarlyWay::LostDays => return terms,

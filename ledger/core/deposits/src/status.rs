@@ -105,7 +105,7 @@ impl Deposit {
     /// Checks that the terms are supported.
     pub(crate) fn check_terms(&self) -> Result<(), DepositStatus> {
         self.terms.check()?;
-        self.check_term()
+        self.check_maturity()
     }
 
     /// Returns the number of movements that trigger a recalculation of the deposit's lifetime.
@@ -119,7 +119,7 @@ impl Deposit {
         self.movements.iter().filter(is_correction).count()
     }
 
-    fn check_term(&self) -> Result<(), DepositStatus> {
+    fn check_maturity(&self) -> Result<(), DepositStatus> {
         let has_invalid_maturity =
             self.terms.term.is_some() && self.matures_on().is_none_or(|day| day <= self.opened_on);
         match self.terms.check_end() {
@@ -184,7 +184,7 @@ impl DepositTerms {
         }
         let is_within_months = matches!(self.posting.every, PostingEvery::Day | PostingEvery::Week)
             || self.posting.last_day.is_some_and(|day| day < 31);
-        if self.balance.follows_months() && is_within_months {
+        if self.balance.depends_on_day_of_month() && is_within_months {
             return Err(DepositStatus::PeriodMustEndWithMonth);
         }
         if self.whole_units.is_some_and(Money::is_zero) {

@@ -408,7 +408,7 @@ impl DepositTerms {
 
 impl BalanceRule {
     /// Returns whether the rule is based on parts of a calendar month.
-    pub(crate) const fn follows_months(self) -> bool {
+    pub(crate) const fn depends_on_day_of_month(self) -> bool {
         match self {
             Self::LowestFrom10th | Self::HalfMonths => true,
             Self::EndOfDay | Self::Average => false,

@@ -110,7 +110,7 @@ fn each_tax_is_rounded_separately() {
 }
 
 #[test]
-fn overdraft_beyond_the_free_part_is_charged_in_full() {
+fn overdraft_beyond_the_interest_free_buffer_is_charged_in_full() {
     let overdraft = Overdraft { annual_rate: rate("12"), free: Money::new(20_000) };
     let terms = DepositTerms {
         overdraft: Some(overdraft),

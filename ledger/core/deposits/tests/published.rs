@@ -27,7 +27,7 @@ fn regulation_dd_tiers_on_the_whole_balance() {
 }
 
 #[test]
-fn regulation_dd_tiers_by_parts() {
+fn regulation_dd_tiers_on_each_part_of_the_balance() {
     // Same source, method B: the second tier yields 5.39 to 5.61 %, the third up to 5.87 %.
     let tiers = vec![tier("0", "5.25"), tier("2500", "5.50"), tier("15000", "5.75")];
     let terms =
@@ -44,7 +44,7 @@ fn regulation_dd_tiers_by_parts() {
 }
 
 #[test]
-fn regulation_dd_certificates_and_steps() {
+fn regulation_dd_certificates_and_stepped_rates() {
     // Appendix A, part I, A: 1,000 earns 30.37 in six months (182 days).
     let daily = |rate| DepositTerms { compounding: Compounding::Daily, ..simple(rate) };
     let half_year = calculate(&[("2025-01-01", "1000")], "2025-07-02", &daily("6"));
@@ -128,7 +128,7 @@ fn savings_book_with_months_of_thirty_days() {
 }
 
 #[test]
-fn lowest_balance_from_the_10th() {
+fn interest_on_the_lowest_balance_from_the_10th_of_the_month() {
     // byjus.com, a textbook passbook: January to June at 4 %.
     let terms = DepositTerms {
         balance: BalanceRule::LowestFrom10th,
@@ -207,7 +207,7 @@ fn livret_by_half_months_with_withdrawals() {
 }
 
 #[test]
-fn half_months_by_value_date() {
+fn half_month_rule_sets_value_dates_of_deposits_and_withdrawals() {
     // cbanque.com, "Les dates de valeur": a deposit counts from the next half month, and a withdrawal from
     // the start of its own. Money that only passes through therefore costs half a month's interest on that
     // amount.
@@ -235,7 +235,7 @@ fn daily_interest_in_whole_cents() {
 }
 
 #[test]
-fn regular_savings() {
+fn regular_savings_match_published_future_values() {
     let months = |from: i32, count: i32, amount: &'static str| {
         (from..from + count)
             .map(move |month| (format!("{}-{:02}-01", 2025 + month / 12, month % 12 + 1), amount))

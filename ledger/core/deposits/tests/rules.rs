@@ -156,7 +156,7 @@ fn withdrawing_interest_on_its_booking_day_causes_no_overdraft() {
 }
 
 #[test]
-fn minimums_and_whole_units() {
+fn minimum_balance_and_whole_unit_rules_limit_interest() {
     let movements = [("2026-01-01", "1000.99"), ("2026-01-16", "-600")];
     let total_with = |minimum, whole_units| {
         let terms = DepositTerms {
@@ -177,7 +177,7 @@ fn minimums_and_whole_units() {
 }
 
 #[test]
-fn an_overdraft_has_a_free_part_and_its_own_posting() {
+fn overdraft_has_an_interest_free_buffer_and_its_own_posting() {
     let overdraft = Overdraft { annual_rate: rate("18.25"), free: Money::new(25_000) };
     let terms = DepositTerms { overdraft: Some(overdraft), ..simple("3.65") };
     let movements = [("2026-01-01", "1000"), ("2026-01-11", "-1500"), ("2026-01-21", "450")];

@@ -18,7 +18,7 @@ const FIXED_POINT_ONE: u128 = 1 << FRACTION_BITS;
 const FRACTION_BITS: u32 = 62;
 
 /// Payments are scaled so that their absolute sum fits in this many bits.
-const SCALE_BITS: u32 = 60;
+const SCALED_PAYMENT_BITS: u32 = 60;
 
 /// The lower bound of the daily discount factor. It corresponds to an annual cost of about a million times
 /// the principal.
@@ -89,7 +89,11 @@ impl fmt::Display for AnnualCost {
 /// Scales an amount to the finest unit in which the sum of all amounts still fits.
 fn scale_amount(amount: i128, turnover: u128) -> i128 {
     let bits = u128::BITS - turnover.leading_zeros();
-    if bits > SCALE_BITS { amount >> (bits - SCALE_BITS) } else { amount << (SCALE_BITS - bits) }
+    if bits > SCALED_PAYMENT_BITS {
+        amount >> (bits - SCALED_PAYMENT_BITS)
+    } else {
+        amount << (SCALED_PAYMENT_BITS - bits)
+    }
 }
 
 /// Returns the net present value of the payments on the first day, given the daily discount factor.

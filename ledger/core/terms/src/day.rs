@@ -44,7 +44,7 @@ pub struct Period {
     pub every: u16,
 }
 
-const DAYS_PER_ERA: i64 = 146_097;
+const DAYS_PER_400_YEARS: i64 = 146_097;
 const DAYS_FROM_ERA_TO_1970: i64 = 719_468;
 
 impl Day {
@@ -86,15 +86,15 @@ impl Day {
         let month_from_march = (i64::from(month) + 9) % 12;
         let day_of_year = (153 * month_from_march + 2) / 5 + i64::from(day) - 1;
         let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-        let number = era * DAYS_PER_ERA + day_of_era - DAYS_FROM_ERA_TO_1970;
+        let number = era * DAYS_PER_400_YEARS + day_of_era - DAYS_FROM_ERA_TO_1970;
         Self::from_number(i32::try_from(number).ok()?)
     }
 
     /// Returns the year, month (1-12) and day of the month (1-31).
     pub fn ymd(self) -> (i32, u32, u32) {
         let number = i64::from(self.0) + DAYS_FROM_ERA_TO_1970;
-        let era = number.div_euclid(DAYS_PER_ERA);
-        let day_of_era = number.rem_euclid(DAYS_PER_ERA);
+        let era = number.div_euclid(DAYS_PER_400_YEARS);
+        let day_of_era = number.rem_euclid(DAYS_PER_400_YEARS);
         let year_of_era =
             (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
         let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);

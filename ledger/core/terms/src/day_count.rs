@@ -85,7 +85,7 @@ impl DayCount {
                 Share { numerator: actual_days(from, to), denominator: self.year_days() }
             }
             DayCount::Thirty360 | DayCount::Thirty365 | DayCount::BondBasis | DayCount::EurobondBasis => {
-                let days = self.days_of_months(from, to, thirty_day_months(from, to));
+                let days = self.days_of_months(from, to, days_in_thirty_day_months(from, to));
                 Share { numerator: days.numerator, denominator: days.denominator * self.year_days() }
             }
         }
@@ -108,7 +108,7 @@ impl DayCount {
         if is_whole {
             lenders
         } else {
-            Share { numerator: bond_days(from, to, counts_last_31st), denominator: 1 }
+            Share { numerator: bond_basis_days(from, to, counts_last_31st), denominator: 1 }
         }
     }
 
@@ -173,7 +173,7 @@ pub fn whole_months(from: Day, to: Day) -> (u64, u64, u64) {
 
 /// Returns the days between two dates from their components, treating a 31st as the 30th. With
 /// `counts_last_31st`, an end date on a 31st counts unless the start date is a 30th or 31st.
-fn bond_days(from: Day, to: Day, counts_last_31st: bool) -> u64 {
+fn bond_basis_days(from: Day, to: Day, counts_last_31st: bool) -> u64 {
     let ((from_year, from_month, from_day), (to_year, to_month, to_day)) = (from.ymd(), to.ymd());
     let from_day = from_day.min(30);
     let to_day = if counts_last_31st && from_day < 30 { to_day } else { to_day.min(30) };
@@ -184,7 +184,7 @@ fn bond_days(from: Day, to: Day, counts_last_31st: bool) -> u64 {
 }
 
 /// Returns the days between two dates, counting 30 per full month and 30 x the share of a partial month.
-pub(crate) fn thirty_day_months(from: Day, to: Day) -> Share {
+pub(crate) fn days_in_thirty_day_months(from: Day, to: Day) -> Share {
     let (months, remaining_days, month_days) = whole_months(from, to);
     if remaining_days == 0 {
         return Share { numerator: months * 30, denominator: 1 };
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn actual_counts() {
+    fn actual_day_counts_give_expected_year_fractions() {
         assert_eq!(year_fraction_parts(DayCount::Actual365, "2024-01-01", "2024-02-01"), (31, 365));
         assert_eq!(year_fraction_parts(DayCount::Actual360, "2023-12-15", "2024-03-15"), (91, 360));
         assert_eq!(year_fraction_parts(DayCount::Actual364, "2024-02-28", "2024-03-06"), (7, 364));

@@ -115,7 +115,11 @@ impl PeriodInterest {
 
     /// Returns the level instalment that would repay all draws over the full term if they had been made at
     /// the start. `first` is the first period that repays principal.
-    pub(crate) fn whole_term_level(&self, first: usize, owed: PrincipalBalances) -> Option<ExactFraction> {
+    pub(crate) fn whole_term_level_instalment(
+        &self,
+        first: usize,
+        owed: PrincipalBalances,
+    ) -> Option<ExactFraction> {
         match self {
             PeriodInterest::Declining(declining) => {
                 let owed = (&declining.denominator + declining.periods.get(first)?) * owed.lent.get();

@@ -5,7 +5,7 @@
 //! a regular one is not charged as a full period: it accrues the day count's fraction of a year.
 
 use crate::day::{Day, Period, PeriodUnit};
-use crate::day_count::{Share, actual_days, thirty_day_months, whole_months};
+use crate::day_count::{Share, actual_days, days_in_thirty_day_months, whole_months};
 use crate::terms::{PERIODS_MAX, Terms, TermsStatus, Timing};
 
 /// One period: the days for which an instalment charges interest.
@@ -37,9 +37,9 @@ impl Span {
     }
 
     /// Creates an irregular period, longer or shorter than a regular one.
-    fn irregular(from: Day, due: Day, unit: Option<PeriodUnit>) -> Span {
+    fn irregular_period(from: Day, due: Day, unit: Option<PeriodUnit>) -> Span {
         let thirty_days = match unit {
-            Some(PeriodUnit::Month) | None => thirty_day_months(from, due),
+            Some(PeriodUnit::Month) | None => days_in_thirty_day_months(from, due),
             Some(PeriodUnit::Day | PeriodUnit::Week) => {
                 Share { numerator: actual_days(from, due), denominator: 1 }
             }
@@ -58,21 +58,21 @@ impl Span {
         if from.plus_periods(period, 1) == Some(due) || backwards == Some(from) {
             Span::regular_period(from, due, period)
         } else {
-            Span::irregular(from, due, Some(period.unit))
+            Span::irregular_period(from, due, Some(period.unit))
         }
     }
 
     /// Creates a period between explicit due dates. If no period is specified, a whole number of months is
     /// charged as such.
     fn between_due_dates(from: Day, due: Day, period: Option<Period>) -> Span {
-        let irregular = Span::irregular(from, due, period.map(|period| period.unit));
+        let irregular_period = Span::irregular_period(from, due, period.map(|period| period.unit));
         let charged_as = period.or_else(|| match whole_months(from, due) {
             (months, 0, _) if months > 0 => {
                 Some(Period { unit: PeriodUnit::Month, every: u16::try_from(months).ok()? })
             }
             _ => None,
         });
-        Span { charged: charged_as, ..irregular }
+        Span { charged: charged_as, ..irregular_period }
     }
 }
 

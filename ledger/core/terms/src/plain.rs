@@ -24,7 +24,7 @@ use crate::money::Money;
 use crate::rate::RateBasis;
 use crate::rounding::Rounding;
 use crate::terms::{Accrual, Amortisation, Grace, InterestMethod, PERIODS_MAX, Terms, Timing};
-use crate::ticks::{Clock, DAYS_OF_YEARS, TickRate};
+use crate::ticks::{ACT_ACT_TICKS_PER_YEAR, Clock, TickRate};
 
 /// Number of fractional bits of a discount factor.
 const FRACTION_BITS: u32 = 63;
@@ -151,7 +151,7 @@ impl Plain {
             AccrualUnit::DaysOfYears => {
                 // On the common denominator, each day of a fraction over 365 counts 366, and vice versa.
                 let share = by_calendar_year(from, due);
-                let scale = DAYS_OF_YEARS / u128::from(share.denominator);
+                let scale = ACT_ACT_TICKS_PER_YEAR / u128::from(share.denominator);
                 u128::from(share.numerator).checked_mul(scale)?
             }
         };
@@ -231,7 +231,7 @@ fn accrual_units(terms: &Terms, period: Period) -> (AccrualUnit, u128, u128) {
         }
         (Accrual::Daily, PeriodUnit::Day | PeriodUnit::Week | PeriodUnit::Month) => {
             if terms.day_count == DayCount::ActualActual && terms.rate.basis == RateBasis::Annual {
-                (AccrualUnit::DaysOfYears, 1, DAYS_OF_YEARS)
+                (AccrualUnit::DaysOfYears, 1, ACT_ACT_TICKS_PER_YEAR)
             } else {
                 (AccrualUnit::Days, 1, year_divisor)
             }

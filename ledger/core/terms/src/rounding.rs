@@ -110,7 +110,12 @@ impl RoundingMode {
 mod tests {
     use super::*;
 
-    fn round_both_ways(mode: RoundingMode, numerator: u128, denominator: u128, unit: u128) -> u128 {
+    fn round_by_integer_and_rational(
+        mode: RoundingMode,
+        numerator: u128,
+        denominator: u128,
+        unit: u128,
+    ) -> u128 {
         let unit = Money::new(unit);
         let integer = mode.divide(numerator, denominator, unit).unwrap();
         let exact = BigRational::new(numerator.into(), denominator.into());
@@ -129,9 +134,13 @@ mod tests {
             (Down, [0, 0, 0, 0, 1, 1, 1, 1, 2]),
         ] {
             for (quarters, rounded) in (0_u128..).zip(expected) {
-                assert_eq!(round_both_ways(mode, quarters, 4, 1), rounded, "{mode} of {quarters}/4");
                 assert_eq!(
-                    round_both_ways(mode, quarters * 25, 1, 100),
+                    round_by_integer_and_rational(mode, quarters, 4, 1),
+                    rounded,
+                    "{mode} of {quarters}/4"
+                );
+                assert_eq!(
+                    round_by_integer_and_rational(mode, quarters * 25, 1, 100),
                     rounded * 100,
                     "{mode} of {quarters}/4 to 100"
                 );

@@ -32,14 +32,14 @@ pub struct Schedule {
 /// # Errors
 /// Returns the first applicable status if the terms are invalid.
 pub fn schedule(terms: &Terms) -> Result<Schedule, TermsStatus> {
-    match plain_schedule(terms) {
+    match fast_path_schedule(terms) {
         Some(schedule) => Ok(schedule),
         None => exact_schedule(terms),
     }
 }
 
 /// Calculates the schedule with machine integers, if possible.
-fn plain_schedule(terms: &Terms) -> Option<Schedule> {
+fn fast_path_schedule(terms: &Terms) -> Option<Schedule> {
     let plain = Plain::of(terms)?;
     let mut rows = vec![Instalment::EMPTY; plain.row_count()];
     plain.rows(terms.principal, terms.disbursed_on, &mut rows)?;
@@ -170,7 +170,7 @@ impl<'a> ScheduleCalculator<'a> {
             Amortisation::EqualPrincipal => {
                 let part = match self.regular {
                     Some(part) => part,
-                    None => self.equal_part(index)?,
+                    None => self.equal_principal_part(index)?,
                 };
                 self.regular = Some(part);
                 Some(part)
@@ -189,7 +189,7 @@ impl<'a> ScheduleCalculator<'a> {
         }
     }
 
-    fn equal_part(&self, index: usize) -> Option<Money> {
+    fn equal_principal_part(&self, index: usize) -> Option<Money> {
         let (amount, first) = match self.terms.later_draws {
             LaterDraws::RemainingTerm => (self.owed.current, index),
             LaterDraws::WholeTerm => (self.owed.lent, usize::from(self.terms.grace.principal)),
@@ -203,9 +203,9 @@ impl<'a> ScheduleCalculator<'a> {
             LaterDraws::RemainingTerm => {
                 self.period_interest.level_instalment(index, self.owed, own_interest)?
             }
-            LaterDraws::WholeTerm => {
-                self.period_interest.whole_term_level(usize::from(self.terms.grace.principal), self.owed)?
-            }
+            LaterDraws::WholeTerm => self
+                .period_interest
+                .whole_term_level_instalment(usize::from(self.terms.grace.principal), self.owed)?,
         };
         let rounding = &self.terms.rounding;
         rounding.mode.divide_any(&numerator, &denominator, rounding.instalment_unit())

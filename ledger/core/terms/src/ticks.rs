@@ -28,7 +28,7 @@ named! {
 }
 
 /// The common denominator for days of common years and leap years.
-pub(crate) const DAYS_OF_YEARS: u128 = 365 * 366;
+pub(crate) const ACT_ACT_TICKS_PER_YEAR: u128 = 365 * 366;
 
 impl Clock {
     /// Returns the tick count at the start of a day.
@@ -92,7 +92,7 @@ impl Accruing {
             && !is_charged_per_period
         {
             let (numerator, denominator) = (self.rate.percent.numerator(), self.rate.percent.denominator());
-            let rate = Factor::new(numerator.into(), u128::from(denominator) * 100 * DAYS_OF_YEARS);
+            let rate = Factor::new(numerator.into(), u128::from(denominator) * 100 * ACT_ACT_TICKS_PER_YEAR);
             let rate = rate.unwrap_or(Factor::ZERO);
             return TickRate::per_tick(rate.numerator(), rate.denominator(), 1, Clock::DaysOfYears);
         }

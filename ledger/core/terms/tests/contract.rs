@@ -32,7 +32,7 @@ fn level_instalment_reflects_the_days_in_each_period() {
 }
 
 #[test]
-fn first_period_with_interest_above_the_level_pays_no_principal() {
+fn first_period_with_interest_above_the_instalment_pays_no_principal() {
     // Two years to the first due date at 60 % a year: 1,200 of interest on 1,000.
     let timing = Timing::Regular { periods: 3, period: MONTH, first_due_on: Some(day("2025-01-01")) };
     let terms = Terms { timing, ..loan("1000.00", "60", 3, "2023-01-02") };
@@ -46,7 +46,7 @@ fn first_period_with_interest_above_the_level_pays_no_principal() {
 // parts."
 
 #[test]
-fn instalment_to_rounds_level_totals_only() {
+fn instalment_rounding_unit_applies_only_to_level_instalments() {
     let unit = rounding(RoundingMode::HalfEven, "0.01", Some("10.00"));
     assert_eq!(totals(&Terms { rounding: unit, ..monthly_loan(3) }), ["410.00", "410.00", "404.02"]);
     let flat = Terms { rounding: unit, interest: InterestMethod::Flat, ..monthly_loan(7) };
@@ -57,7 +57,7 @@ fn instalment_to_rounds_level_totals_only() {
 }
 
 #[test]
-fn rounding_unit_applies_to_interest_principal_and_level() {
+fn rounding_unit_applies_to_interest_principal_and_instalment() {
     let unit = rounding(RoundingMode::Up, "1.00", None);
     let terms = Terms { rounding: unit, ..loan("1000.00", "36.5", 2, "2024-01-01") };
     // The level instalment of 522.87 rounds up to 523, and the second interest of 14.732 to 15.

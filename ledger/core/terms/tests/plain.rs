@@ -10,7 +10,7 @@ use fen_terms::{Amortisation, Instalment, Plain, RoundingMode, Terms, exact_sche
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 
-fn fast(terms: &Terms) -> Option<Vec<Instalment>> {
+fn fast_path_rows(terms: &Terms) -> Option<Vec<Instalment>> {
     let plain = Plain::of(terms)?;
     let mut rows = vec![Instalment::EMPTY; plain.row_count()];
     let count = plain.rows(terms.principal, terms.disbursed_on, &mut rows)?;
@@ -23,7 +23,7 @@ proptest! {
 
     #[test]
     fn fast_and_exact_paths_agree_on_plain_terms(terms in plain_terms()) {
-        if let Some(rows) = fast(&terms) {
+        if let Some(rows) = fast_path_rows(&terms) {
             prop_assert_eq!(rows, exact_schedule(&terms).unwrap().instalments);
         }
         prop_assert_eq!(schedule(&terms), exact_schedule(&terms));
@@ -31,7 +31,7 @@ proptest! {
 
     #[test]
     fn fast_path_declines_or_agrees_on_any_terms(terms in any_terms()) {
-        if let Some(rows) = fast(&terms) {
+        if let Some(rows) = fast_path_rows(&terms) {
             prop_assert_eq!(rows, exact_schedule(&terms).unwrap().instalments);
         }
     }
@@ -44,7 +44,7 @@ fn fast_path_handles_most_plain_terms() {
     let (mut handled, cases) = (0, 2_000);
     for _ in 0..cases {
         let terms = plain_terms().new_tree(&mut runner).unwrap().current();
-        handled += usize::from(fast(&terms).is_some());
+        handled += usize::from(fast_path_rows(&terms).is_some());
     }
     assert!(handled * 100 > cases * 90, "{handled} of {cases}");
 }
@@ -54,7 +54,7 @@ fn rounding_tie_falls_back_to_the_exact_path() {
     // 0.03 in two interest-free parts: 0.015 is a rounding tie, which no error bound can resolve.
     let tie = loan("0.03", "0", 2, "2024-01-01");
     assert_eq!(tie.rounding.mode, RoundingMode::HalfEven);
-    assert_eq!(fast(&tie), None);
+    assert_eq!(fast_path_rows(&tie), None);
     assert_eq!(schedule(&tie).unwrap().instalments[0].principal, money("0.02"));
 }
 

@@ -26,7 +26,7 @@ fn microloan(principal: &str, disbursed_on: &str) -> Terms {
 }
 
 #[test]
-fn a_microloan_drawn_on_11_september_2018_pays_457() {
+fn microloan_drawn_on_11_september_2018_costs_457_in_interest() {
     let schedule = schedule(&microloan("10000.00", "2018-09-11")).unwrap();
     assert_eq!(interests(&schedule), ["150.00", "124.00", "90.00", "62.00", "31.00"]);
     assert_eq!(schedule.total_interest, money("457.00"));
@@ -34,7 +34,7 @@ fn a_microloan_drawn_on_11_september_2018_pays_457() {
 }
 
 #[test]
-fn a_microloan_drawn_on_1_february_pays_2230() {
+fn microloan_drawn_on_1_february_costs_2230_in_interest() {
     let schedule = schedule(&microloan("50000.00", "2019-02-01")).unwrap();
     assert_eq!(interests(&schedule), ["700.00", "620.00", "450.00", "310.00", "150.00"]);
     assert_eq!(schedule.total_interest, money("2230.00"));
@@ -52,14 +52,14 @@ fn microloan_interest_follows_the_days_in_each_period() {
 
 /// A loan from Apache Fineract's progressive schedule tests: 9.4822 % a year over six months from 1 January
 /// 2024.
-fn six_months(day_count: DayCount) -> Terms {
+fn six_month_loan(day_count: DayCount) -> Terms {
     Terms { day_count, ..loan("100.00", "9.4822", 6, "2024-01-01") }
 }
 
 #[test]
 fn fineract_30_360() {
     expect(
-        &six_months(DayCount::Thirty360),
+        &six_month_loan(DayCount::Thirty360),
         &[
             ("16.34", "0.79", "83.66"),
             ("16.47", "0.66", "67.19"),
@@ -104,7 +104,7 @@ fn fineract_act_act() {
 #[test]
 fn fineract_weeks_over_364_days() {
     expect(
-        &Terms { timing: period(PeriodUnit::Week, 1, 6), ..six_months(DayCount::Actual364) },
+        &Terms { timing: period(PeriodUnit::Week, 1, 6), ..six_month_loan(DayCount::Actual364) },
         &[
             ("16.59", "0.18", "83.41"),
             ("16.62", "0.15", "66.79"),
@@ -119,7 +119,7 @@ fn fineract_weeks_over_364_days() {
 #[test]
 fn fineract_fifteen_days_over_360() {
     expect(
-        &Terms { timing: period(PeriodUnit::Day, 15, 6), ..six_months(DayCount::Actual360) },
+        &Terms { timing: period(PeriodUnit::Day, 15, 6), ..six_month_loan(DayCount::Actual360) },
         &[
             ("16.50", "0.40", "83.50"),
             ("16.57", "0.33", "66.93"),
@@ -136,7 +136,7 @@ fn fineract_a_second_draw_within_a_period() {
     let terms = Terms {
         principal: money("200.00"),
         disbursements: draws(&[("2024-01-01", "100.00"), ("2024-02-15", "100.00")]),
-        ..six_months(DayCount::Thirty360)
+        ..six_month_loan(DayCount::Thirty360)
     };
     expect(
         &terms,
@@ -274,7 +274,7 @@ fn expect_rows(terms: &Terms, expected: &str) {
 }
 
 /// 5,000 at 12 % over eighteen months, charged per period, instalments in whole units.
-fn eighteen_months() -> Terms {
+fn eighteen_month_loan() -> Terms {
     Terms {
         accrual: Accrual::PerPeriod,
         rounding: rounding(RoundingMode::HalfEven, "0.01", Some("1.00")),
@@ -285,7 +285,7 @@ fn eighteen_months() -> Terms {
 #[test]
 fn fineract_eighteen_level_instalments_per_period() {
     expect_rows(
-        &eighteen_months(),
+        &eighteen_month_loan(),
         "255.00 50.00
          257.55 47.45
          260.13 44.87
@@ -310,7 +310,7 @@ fn fineract_eighteen_level_instalments_per_period() {
 #[test]
 fn fineract_eighteen_level_instalments_by_the_day() {
     expect_rows(
-        &Terms { accrual: Accrual::Daily, ..eighteen_months() },
+        &Terms { accrual: Accrual::Daily, ..eighteen_month_loan() },
         "255.68 49.32
          256.65 48.35
          259.26 45.74
@@ -334,7 +334,7 @@ fn fineract_eighteen_level_instalments_by_the_day() {
 
 #[test]
 fn fineract_eighteen_equal_parts_of_principal() {
-    let terms = Terms { amortisation: Amortisation::EqualPrincipal, ..eighteen_months() };
+    let terms = Terms { amortisation: Amortisation::EqualPrincipal, ..eighteen_month_loan() };
     expect_rows(
         &terms,
         "277.78 50.00
@@ -361,7 +361,7 @@ fn fineract_eighteen_equal_parts_of_principal() {
 #[test]
 fn fineract_flat_interest_in_whole_instalments() {
     expect_rows(
-        &Terms { interest: InterestMethod::Flat, ..eighteen_months() },
+        &Terms { interest: InterestMethod::Flat, ..eighteen_month_loan() },
         "17 x 278.00 50.00
          274.00 50.00",
     );
@@ -382,7 +382,7 @@ fn fineract_flat_interest_in_whole_instalments() {
 
 #[test]
 fn fineract_three_months_without_principal() {
-    let terms = Terms { grace: Grace { principal: 3, ..Grace::default() }, ..eighteen_months() };
+    let terms = Terms { grace: Grace { principal: 3, ..Grace::default() }, ..eighteen_month_loan() };
     expect_rows(
         &terms,
         "3 x 0.00 50.00
@@ -406,7 +406,8 @@ fn fineract_three_months_without_principal() {
 
 #[test]
 fn fineract_six_months_principal_grace_and_three_months_interest_grace() {
-    let terms = Terms { grace: Grace { principal: 6, interest: 3, interest_free: 0 }, ..eighteen_months() };
+    let terms =
+        Terms { grace: Grace { principal: 6, interest: 3, interest_free: 0 }, ..eighteen_month_loan() };
     expect_rows(
         &terms,
         "3 x 0.00 0.00
@@ -458,7 +459,7 @@ fn fineract_a_second_draw_on_a_due_day() {
     let terms = Terms {
         principal: money("200.00"),
         disbursements: draws(&[("2024-01-01", "100.00"), ("2024-03-01", "100.00")]),
-        ..six_months(DayCount::Thirty360)
+        ..six_month_loan(DayCount::Thirty360)
     };
     expect(
         &terms,
@@ -665,7 +666,7 @@ fn fineract_draws_after_the_first_day() {
     let terms = Terms {
         disbursements: draws(&[("2024-01-05", "100.00"), ("2024-01-08", "50.00"), ("2024-01-08", "25.00")]),
         principal: money("175.00"),
-        ..six_months(DayCount::Thirty360)
+        ..six_month_loan(DayCount::Thirty360)
     };
     expect(
         &terms,

@@ -28,7 +28,7 @@ fn amounts(schedule: &Schedule) -> Vec<(Money, Money, Money, Money)> {
 
 /// Calculates the exact level instalment independently: the outstanding amount is tracked as
 /// `constant - factor x A` and set to zero at the end.
-fn level_by_substitution(principal: Money, factors: &[Factor]) -> BigRational {
+fn reference_level_instalment(principal: Money, factors: &[Factor]) -> BigRational {
     let one = BigRational::from_integer(1.into());
     let mut constant = BigRational::from_integer(BigInt::from(principal.get()));
     let mut coefficient = BigRational::from_integer(0.into());
@@ -65,7 +65,7 @@ proptest! {
     }
 
     #[test]
-    fn due_days_are_those_of_the_periods(terms in any_terms()) {
+    fn instalment_due_dates_match_the_period_ends(terms in any_terms()) {
         let spans = terms.check().unwrap();
         let rows = instalments(&schedule(&terms).unwrap());
         if terms.amortisation == Amortisation::Bullet {
@@ -84,7 +84,7 @@ proptest! {
         let spans = terms.check().unwrap();
         let factors: Vec<Factor> =
             spans.iter().map(|span| terms.accruing().factor(span, span.from, span.due)).collect();
-        let exact = level_by_substitution(terms.principal, &factors);
+        let exact = reference_level_instalment(terms.principal, &factors);
         let level = terms.rounding.mode.round(&exact, terms.rounding.instalment_unit()).unwrap();
         // If a period's interest exceeds the level instalment, it pays interest only and a new level applies
         // afterwards.
@@ -171,7 +171,7 @@ proptest! {
     }
 
     #[test]
-    fn ticks_times_the_rate_are_the_factor(terms in any_terms(), cuts in any::<[u16; 2]>()) {
+    fn tick_rate_times_elapsed_ticks_equals_the_interest_factor(terms in any_terms(), cuts in any::<[u16; 2]>()) {
         let exact = |number: i128| BigRational::from_integer(BigInt::from(number));
         for span in terms.check().unwrap() {
             let days = u16::try_from(span.days()).unwrap();

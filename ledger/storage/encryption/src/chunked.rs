@@ -8,7 +8,7 @@
 //! last. A file that was truncated, reordered or spliced from two files is rejected. Plaintext files can be
 //! read too; the first bytes identify the format.
 
-use crate::keys::{Keys, SEAL_OVERHEAD_BYTES};
+use crate::keys::{ENCRYPTION_OVERHEAD_BYTES, Keys};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -21,12 +21,12 @@ const FILE_ID_BYTES: usize = 16;
 const HEADER_BYTES: u64 = (MAGIC.len() + FILE_ID_BYTES) as u64;
 /// The plaintext size of a chunk.
 const CHUNK_BYTES: usize = 64 << 10;
-const SEALED_CHUNK_BYTES: u64 = CHUNK_BYTES as u64 + SEAL_OVERHEAD_BYTES;
+const ENCRYPTED_CHUNK_BYTES: u64 = CHUNK_BYTES as u64 + ENCRYPTION_OVERHEAD_BYTES;
 
 type FileId = [u8; FILE_ID_BYTES];
 
 /// Returns the name under which a chunk is sealed.
-fn chunk_name(file_id: &FileId, number: u64, is_last: bool) -> String {
+fn chunk_associated_data(file_id: &FileId, number: u64, is_last: bool) -> String {
     let file_id = u128::from_be_bytes(*file_id);
     format!("{file_id:032x} {number}{}", if is_last { " last" } else { "" })
 }
@@ -56,7 +56,7 @@ impl<W: Write> EncryptedWriter<W> {
     }
 
     fn seal(&mut self, is_last: bool) -> io::Result<()> {
-        let name = chunk_name(&self.file_id, self.number, is_last);
+        let name = chunk_associated_data(&self.file_id, self.number, is_last);
         let sealed = self.keys.seal(&name, &self.chunk).map_err(io::Error::other)?;
         self.inner.write_all(&sealed)?;
         self.number += 1;
@@ -133,8 +133,8 @@ impl FileContent {
         let mut file_id = [0; FILE_ID_BYTES];
         file.read_exact_at(&mut file_id, MAGIC.len() as u64)?;
         let content = length.saturating_sub(HEADER_BYTES);
-        let chunk_count = content.div_ceil(SEALED_CHUNK_BYTES);
-        let size = content.checked_sub(chunk_count * SEAL_OVERHEAD_BYTES).filter(|_| chunk_count > 0);
+        let chunk_count = content.div_ceil(ENCRYPTED_CHUNK_BYTES);
+        let size = content.checked_sub(chunk_count * ENCRYPTION_OVERHEAD_BYTES).filter(|_| chunk_count > 0);
         let size = size.ok_or_else(|| io::Error::other("the encrypted file is truncated"))?;
         let mut sealed = EncryptedChunks { keys, file_id, chunk_count, cached: Mutex::default() };
         // Decrypt the last chunk now, to report truncation before any content is used.
@@ -157,7 +157,7 @@ impl FileContent {
         let Some(sealed) = &self.sealed else { return Ok(false) };
         let mut header = [0; crate::keys::HEADER_BYTES];
         self.file.read_exact_at(&mut header, HEADER_BYTES)?;
-        Ok(sealed.keys.is_newest(&header))
+        Ok(sealed.keys.uses_newest_key(&header))
     }
 
     /// Reads plaintext at an offset, like [`FileExt::read_at`](std::os::unix::fs::FileExt::read_at).
@@ -183,27 +183,27 @@ impl FileContent {
     }
 
     /// Returns a reader that starts at an offset.
-    pub fn reader_at(&self, offset: u64) -> ContentReader<'_> {
-        ContentReader { content: self, offset }
+    pub fn reader_at(&self, offset: u64) -> DecryptingReader<'_> {
+        DecryptingReader { content: self, offset }
     }
 }
 
 fn read_chunk(file: &File, sealed: &EncryptedChunks, number: u64) -> io::Result<Vec<u8>> {
-    let offset = HEADER_BYTES + number * SEALED_CHUNK_BYTES;
+    let offset = HEADER_BYTES + number * ENCRYPTED_CHUNK_BYTES;
     let mut bytes = Vec::new();
-    let mut part = FilePart { file, offset, remaining: SEALED_CHUNK_BYTES };
+    let mut part = FileRangeReader { file, offset, remaining: ENCRYPTED_CHUNK_BYTES };
     part.read_to_end(&mut bytes)?;
-    let name = chunk_name(&sealed.file_id, number, number + 1 == sealed.chunk_count);
+    let name = chunk_associated_data(&sealed.file_id, number, number + 1 == sealed.chunk_count);
     sealed.keys.open(&name, bytes).map_err(io::Error::other)
 }
 
-struct FilePart<'a> {
+struct FileRangeReader<'a> {
     file: &'a File,
     offset: u64,
     remaining: u64,
 }
 
-impl Read for FilePart<'_> {
+impl Read for FileRangeReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let limit = buffer.len().min(usize::try_from(self.remaining).unwrap_or(usize::MAX));
         let size = self.file.read_at(&mut buffer[..limit], self.offset)?;
@@ -215,12 +215,12 @@ impl Read for FilePart<'_> {
 
 /// A sequential reader that borrows the file. See [`FileContent::reader_at`].
 #[derive(Debug)]
-pub struct ContentReader<'a> {
+pub struct DecryptingReader<'a> {
     content: &'a FileContent,
     offset: u64,
 }
 
-impl Read for ContentReader<'_> {
+impl Read for DecryptingReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let size = self.content.read_at(buffer, self.offset)?;
         self.offset += u64::try_from(size).unwrap_or_default();
@@ -230,18 +230,18 @@ impl Read for ContentReader<'_> {
 
 /// A sequential reader that owns the file.
 #[derive(Debug)]
-pub struct OwnedReader {
+pub struct OwnedDecryptingReader {
     content: FileContent,
     offset: u64,
 }
 
-impl From<FileContent> for OwnedReader {
+impl From<FileContent> for OwnedDecryptingReader {
     fn from(content: FileContent) -> Self {
         Self { content, offset: 0 }
     }
 }
 
-impl Read for OwnedReader {
+impl Read for OwnedDecryptingReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let size = self.content.read_at(buffer, self.offset)?;
         self.offset += u64::try_from(size).unwrap_or_default();
@@ -282,7 +282,7 @@ mod tests {
                     && open(&path, &old_keys).unwrap().is_under_newest_key().unwrap()
             );
             let mut read = Vec::new();
-            OwnedReader::from(content).read_to_end(&mut read).unwrap();
+            OwnedDecryptingReader::from(content).read_to_end(&mut read).unwrap();
             assert_eq!(read, plain);
             let mut end = Vec::new();
             open(&path, &rotated_keys).unwrap().reader_at(size as u64 / 2).read_to_end(&mut end).unwrap();
@@ -297,7 +297,7 @@ mod tests {
             );
             for cut in [
                 written.len() - 1,
-                written.len().saturating_sub(usize::try_from(SEALED_CHUNK_BYTES).unwrap()).max(24),
+                written.len().saturating_sub(usize::try_from(ENCRYPTED_CHUNK_BYTES).unwrap()).max(24),
             ] {
                 std::fs::write(&path, &written[..cut]).unwrap();
                 assert!(open(&path, &rotated_keys).is_err(), "{size} bytes, truncated at {cut}");

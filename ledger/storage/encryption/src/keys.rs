@@ -25,11 +25,11 @@ const MAGIC: &[u8; 8] = b"FENSEAL1";
 const KEY_ID_BYTES: usize = 8;
 const SALT_BYTES: usize = 32;
 pub(crate) const HEADER_BYTES: usize = MAGIC.len() + KEY_ID_BYTES + SALT_BYTES;
-const TAG_BYTES: usize = 16;
+const AUTH_TAG_BYTES: usize = 16;
 const KEY_BYTES: usize = 32;
 
 /// Number of bytes that sealing adds to a file.
-pub const SEAL_OVERHEAD_BYTES: u64 = (HEADER_BYTES + TAG_BYTES) as u64;
+pub const ENCRYPTION_OVERHEAD_BYTES: u64 = (HEADER_BYTES + AUTH_TAG_BYTES) as u64;
 
 struct MasterKey {
     id: [u8; KEY_ID_BYTES],
@@ -46,8 +46,8 @@ impl std::fmt::Debug for Keys {
 }
 
 /// Returns whether a file's bytes are sealed.
-pub fn is_sealed(bytes: &[u8]) -> bool {
-    bytes.starts_with(MAGIC) && bytes.len() >= HEADER_BYTES + TAG_BYTES
+pub fn has_encryption_header(bytes: &[u8]) -> bool {
+    bytes.starts_with(MAGIC) && bytes.len() >= HEADER_BYTES + AUTH_TAG_BYTES
 }
 
 impl Keys {
@@ -104,7 +104,7 @@ impl Keys {
     }
 
     /// Returns whether the bytes were sealed with the first key.
-    pub fn is_newest(&self, bytes: &[u8]) -> bool {
+    pub fn uses_newest_key(&self, bytes: &[u8]) -> bool {
         self.0
             .first()
             .is_some_and(|key| bytes.get(MAGIC.len()..).is_some_and(|rest| rest.starts_with(&key.id)))
@@ -126,7 +126,7 @@ impl Keys {
         let key = self.0.first().ok_or(CipherError::NoKey)?;
         let mut salt = [0; SALT_BYTES];
         SystemRandom::new().fill(&mut salt).map_err(failed)?;
-        let mut sealed = Vec::with_capacity(HEADER_BYTES + plaintext.len() + TAG_BYTES);
+        let mut sealed = Vec::with_capacity(HEADER_BYTES + plaintext.len() + AUTH_TAG_BYTES);
         sealed.extend_from_slice(MAGIC);
         sealed.extend_from_slice(&key.id);
         sealed.extend_from_slice(&salt);
@@ -187,14 +187,14 @@ mod tests {
         let rotated_keys = Keys::read(&format!("{new}\n{old}")).unwrap();
         for plaintext in [&b""[..], b"a page", &vec![7; 100_000]] {
             let sealed = old_keys.seal("page", plaintext).unwrap();
-            assert_eq!(sealed.len() as u64, plaintext.len() as u64 + SEAL_OVERHEAD_BYTES);
-            assert!(is_sealed(&sealed) && !sealed.ends_with(plaintext) || plaintext.is_empty());
+            assert_eq!(sealed.len() as u64, plaintext.len() as u64 + ENCRYPTION_OVERHEAD_BYTES);
+            assert!(has_encryption_header(&sealed) && !sealed.ends_with(plaintext) || plaintext.is_empty());
             assert_eq!(
                 rotated_keys.open("page", sealed.clone()).unwrap(),
                 plaintext,
                 "the old key still decrypts"
             );
-            assert!(old_keys.is_newest(&sealed) && !rotated_keys.is_newest(&sealed));
+            assert!(old_keys.uses_newest_key(&sealed) && !rotated_keys.uses_newest_key(&sealed));
             assert_eq!(rotated_keys.open("another", sealed.clone()), Err(CipherError::Authentication));
             assert_eq!(Keys::read(&new).unwrap().open("page", sealed.clone()), Err(CipherError::UnknownKey));
             for offset in [0, 9, 20, HEADER_BYTES, sealed.len() - 1] {

@@ -17,7 +17,7 @@ impl Lookup {
     }
 
     /// Returns zero: no position is indexed.
-    pub fn covered(&self, _kind: IndexKind) -> u64 {
+    pub fn indexed_position_count(&self, _kind: IndexKind) -> u64 {
         0
     }
 
@@ -38,7 +38,7 @@ impl Lookup {
     ///
     /// # Errors
     /// Never returns an error.
-    pub fn feed<S: IndexSource>(
+    pub fn catch_up<S: IndexSource>(
         &self,
         _kind: IndexKind,
         _source: &S,
@@ -56,7 +56,7 @@ pub struct KeyPositions<'a> {
 
 impl KeyPositions<'_> {
     /// Returns zero: no position is covered.
-    pub fn covered(&self) -> u64 {
+    pub fn indexed_position_count(&self) -> u64 {
         0
     }
 

@@ -9,10 +9,10 @@ use bincode::config::{Configuration, Fixint, Limit, LittleEndian};
 use bincode::{Decode, Encode};
 
 /// Maximum size of a table, so that a corrupt length cannot cause a large allocation.
-const BYTES_MAX: usize = 16 << 20;
+const TABLE_BYTES_MAX: usize = 16 << 20;
 
-const BINCODE_CONFIG: Configuration<LittleEndian, Fixint, Limit<BYTES_MAX>> =
-    bincode::config::standard().with_fixed_int_encoding().with_limit::<BYTES_MAX>();
+const BINCODE_CONFIG: Configuration<LittleEndian, Fixint, Limit<TABLE_BYTES_MAX>> =
+    bincode::config::standard().with_fixed_int_encoding().with_limit::<TABLE_BYTES_MAX>();
 
 /// Encodes a table. The callback computes the checksum over the version and content.
 pub fn encode_table<T: Encode>(version: u8, table: &T, sum: impl Fn(&[u8]) -> [u8; 4]) -> Vec<u8> {

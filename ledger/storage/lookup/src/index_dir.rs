@@ -8,8 +8,8 @@
 
 use crate::merge::merge_runs;
 use crate::run::{
-    HashedEntry, IndexRun, LIST_KEY, bucket_bits_for, hash_key, list_value, read_list, runs_to_merge,
-    sorted_by_hash,
+    HashedEntry, IndexRun, RUN_LIST_KEY, bucket_bits_for, decode_run_list, encode_run_list, hash_key,
+    runs_to_merge, sorted_by_hash,
 };
 use crate::{BrokenIndex, IndexKind, IndexSource, IndexUpdateError, run_file};
 use sha2::{Digest, Sha256};
@@ -22,12 +22,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The size of sled's cache.
-const CACHE_BYTES: u64 = 1 << 20;
+const SLED_CACHE_BYTES: u64 = 1 << 20;
 const INDEX_DIRECTORY_PREFIX: &str = "index-";
 
 /// The tree and runs of one index kind.
 #[derive(Clone)]
-struct KindIndex {
+struct SingleKindIndex {
     tree: sled::Tree,
     /// The directory of the runs' files.
     files: Arc<Path>,
@@ -40,7 +40,7 @@ struct KindIndex {
 #[derive(Clone)]
 struct OpenIndex {
     db: sled::Db,
-    kinds: [KindIndex; 2],
+    kinds: [SingleKindIndex; 2],
 }
 
 enum IndexState {
@@ -67,7 +67,7 @@ fn file_error(path: &Path, error: &io::Error) -> BrokenIndex {
 }
 
 /// Calls into sled, treating a panic like an error.
-fn catch_sled<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, BrokenIndex> {
+fn catch_sled_panic<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, BrokenIndex> {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Ok(value)) => Ok(value),
         Ok(Err(error)) => Err(broken_index(&error)),
@@ -75,7 +75,7 @@ fn catch_sled<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, BrokenInde
     }
 }
 
-fn kind_index(kind: IndexKind) -> usize {
+fn position_of_kind(kind: IndexKind) -> usize {
     match kind {
         IndexKind::Reference => 0,
         IndexKind::Customer => 1,
@@ -84,24 +84,24 @@ fn kind_index(kind: IndexKind) -> usize {
 
 impl OpenIndex {
     fn open_dir(directory: &Path) -> Result<Self, BrokenIndex> {
-        catch_sled(|| {
-            let config = sled::Config::default().path(directory).cache_capacity(CACHE_BYTES);
+        catch_sled_panic(|| {
+            let config = sled::Config::default().path(directory).cache_capacity(SLED_CACHE_BYTES);
             let db = config.flush_every_ms(None).open()?;
-            let tree = |kind: IndexKind| -> sled::Result<KindIndex> {
-                let tree = db.open_tree(kind.tree_name())?;
-                let files = Arc::from(directory.join(kind.tree_name()));
-                Ok(KindIndex { tree, files, runs: Arc::default(), is_verified: false })
+            let tree = |kind: IndexKind| -> sled::Result<SingleKindIndex> {
+                let tree = db.open_tree(kind.sled_tree_name())?;
+                let files = Arc::from(directory.join(kind.sled_tree_name()));
+                Ok(SingleKindIndex { tree, files, runs: Arc::default(), is_verified: false })
             };
             let kinds = [tree(IndexKind::Reference)?, tree(IndexKind::Customer)?];
             Ok(Self { db, kinds })
         })
-        .and_then(Self::read_lists)
+        .and_then(Self::load_run_lists)
     }
 
-    fn read_lists(mut self) -> Result<Self, BrokenIndex> {
+    fn load_run_lists(mut self) -> Result<Self, BrokenIndex> {
         for indexed in &mut self.kinds {
-            if let Some(list) = catch_sled(|| indexed.tree.get(LIST_KEY))? {
-                let runs = read_list(&list).ok_or_else(|| broken_index(&"its run list is corrupt"))?;
+            if let Some(list) = catch_sled_panic(|| indexed.tree.get(RUN_LIST_KEY))? {
+                let runs = decode_run_list(&list).ok_or_else(|| broken_index(&"its run list is corrupt"))?;
                 indexed.runs = Arc::new(runs);
             }
             indexed.prepare_directory().map_err(|error| file_error(&indexed.files, &error))?;
@@ -110,7 +110,7 @@ impl OpenIndex {
     }
 }
 
-impl KindIndex {
+impl SingleKindIndex {
     /// Returns the runs that may serve queries.
     fn queryable_runs(&self) -> &[IndexRun] {
         if self.is_verified { &self.runs } else { &[] }
@@ -154,7 +154,7 @@ fn source_fingerprint<S: IndexSource>(
 ) -> Result<Option<[u8; 32]>, IndexUpdateError> {
     let mut hasher = Sha256::new();
     for unit in units {
-        match source.name(unit).map_err(|error| source_error(&error))? {
+        match source.unit_fingerprint(unit).map_err(|error| source_error(&error))? {
             Some(name) => hasher.update(name),
             None => return Ok(None),
         }
@@ -164,9 +164,9 @@ fn source_fingerprint<S: IndexSource>(
 
 /// Verifies that the runs were built from the source's current units.
 fn verify_runs<S: IndexSource>(runs: &[IndexRun], source: &S) -> Result<(), IndexUpdateError> {
-    let units = source.units().map_err(|error| source_error(&error))?;
+    let unit_count = source.unit_count().map_err(|error| source_error(&error))?;
     for run in runs {
-        if run.last >= units {
+        if run.last >= unit_count {
             return Err(broken_index(&"it covers more records than the ledger contains").into());
         }
         if source_fingerprint(source, run.first..run.last + 1)?.is_some_and(|name| name != run.source) {
@@ -226,9 +226,11 @@ impl Lookup {
     }
 
     /// Returns the number of leading positions that are indexed.
-    pub fn covered(&self, kind: IndexKind) -> u64 {
+    pub fn indexed_position_count(&self, kind: IndexKind) -> u64 {
         match &*lock_ignoring_poison(&self.state) {
-            IndexState::Open(open) => covered_position_count(open.kinds[kind_index(kind)].queryable_runs()),
+            IndexState::Open(open) => {
+                covered_position_count(open.kinds[position_of_kind(kind)].queryable_runs())
+            }
             IndexState::Closed | IndexState::Broken(_) => 0,
         }
     }
@@ -244,7 +246,7 @@ impl Lookup {
         key: u128,
         is_reversed: bool,
     ) -> Result<KeyPositions<'_>, BrokenIndex> {
-        let indexed = self.open()?.map(|open| open.kinds[kind_index(kind)].clone());
+        let indexed = self.open()?.map(|open| open.kinds[position_of_kind(kind)].clone());
         let indexed = indexed.filter(|indexed| indexed.is_verified);
         let runs = indexed.as_ref().map(|indexed| Arc::clone(&indexed.runs)).unwrap_or_default();
         let pending_runs = 0..runs.len();
@@ -256,7 +258,7 @@ impl Lookup {
     ///
     /// # Errors
     /// Returns a [`IndexUpdateError`]. The call can be retried after any error.
-    pub fn feed<S: IndexSource>(
+    pub fn catch_up<S: IndexSource>(
         &self,
         kind: IndexKind,
         source: &S,
@@ -276,8 +278,8 @@ impl Lookup {
         source: &S,
         should_continue: &dyn Fn() -> bool,
     ) -> Result<(), IndexUpdateError> {
-        let open = self.open_to_feed()?;
-        let mut indexed = open.kinds[kind_index(kind)].clone();
+        let open = self.open_for_update()?;
+        let mut indexed = open.kinds[position_of_kind(kind)].clone();
         if !indexed.is_verified {
             verify_runs(&indexed.runs, source)?;
             indexed.is_verified = true;
@@ -285,7 +287,7 @@ impl Lookup {
         }
         while should_continue() {
             let unit = indexed.runs.last().map_or(0, |run| run.last + 1);
-            if unit >= source.units().map_err(|error| source_error(&error))? {
+            if unit >= source.unit_count().map_err(|error| source_error(&error))? {
                 break;
             }
             let Some(name) = source_fingerprint(source, unit..unit + 1)? else {
@@ -316,7 +318,7 @@ impl Lookup {
         &self,
         kind: IndexKind,
         db: &sled::Db,
-        indexed: &mut KindIndex,
+        indexed: &mut SingleKindIndex,
         range: Range<usize>,
         source: &S,
     ) -> Result<bool, IndexUpdateError> {
@@ -337,25 +339,25 @@ impl Lookup {
         &self,
         kind: IndexKind,
         db: &sled::Db,
-        indexed: &mut KindIndex,
+        indexed: &mut SingleKindIndex,
         runs: Vec<IndexRun>,
         obsolete: &[IndexRun],
     ) -> Result<(), BrokenIndex> {
-        catch_sled(|| indexed.tree.insert(LIST_KEY, list_value(&runs)))?;
-        catch_sled(|| db.flush())?;
+        catch_sled_panic(|| indexed.tree.insert(RUN_LIST_KEY, encode_run_list(&runs)))?;
+        catch_sled_panic(|| db.flush())?;
         indexed.runs = Arc::new(runs);
         self.publish_index(kind, indexed);
         obsolete.iter().try_for_each(|run| indexed.remove(run))
     }
 
-    fn publish_index(&self, kind: IndexKind, indexed: &KindIndex) {
+    fn publish_index(&self, kind: IndexKind, indexed: &SingleKindIndex) {
         if let IndexState::Open(open) = &mut *lock_ignoring_poison(&self.state) {
-            open.kinds[kind_index(kind)] = indexed.clone();
+            open.kinds[position_of_kind(kind)] = indexed.clone();
         }
     }
 
     /// Opens the index, creating a new one if there is none or it is broken.
-    fn open_to_feed(&self) -> Result<OpenIndex, BrokenIndex> {
+    fn open_for_update(&self) -> Result<OpenIndex, BrokenIndex> {
         let is_broken = match self.open() {
             Ok(Some(open)) => return Ok(open),
             Ok(None) => false,
@@ -391,7 +393,7 @@ fn covered_position_count(runs: &[IndexRun]) -> u64 {
 /// [`Lookup::find`].
 pub struct KeyPositions<'a> {
     lookup: &'a Lookup,
-    indexed: Option<KindIndex>,
+    indexed: Option<SingleKindIndex>,
     runs: Arc<Vec<IndexRun>>,
     pending_runs: Range<usize>,
     hash: u32,
@@ -400,7 +402,7 @@ pub struct KeyPositions<'a> {
 
 impl KeyPositions<'_> {
     /// Returns the number of leading positions that this reader covers.
-    pub fn covered(&self) -> u64 {
+    pub fn indexed_position_count(&self) -> u64 {
         covered_position_count(&self.runs)
     }
 

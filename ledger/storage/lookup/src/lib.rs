@@ -1,8 +1,8 @@
 //! Secondary indexes from a client's key (an external reference or a customer) to the positions that hold it.
 //!
-//! The indexed data comes in complete, immutable units of [`UNIT_POSITIONS`] positions: sealed journal
+//! The indexed data comes in complete, immutable units of [`POSITIONS_PER_UNIT`] positions: sealed journal
 //! segments, or full ranges of the account list. A unit's keys become a *run*, sorted by hash and divided
-//! into buckets. Eight adjacent runs are merged into one, up to [`RUN_UNITS_MAX`] units. Each run is a
+//! into buckets. Eight adjacent runs are merged into one, up to [`UNITS_PER_RUN_MAX`] units. Each run is a
 //! file (`run_file.rs`), and sled holds the list of runs (`index_dir.rs`).
 //!
 //! **Invariants.** An index is a hint and never the only copy of any data: a search checks each position
@@ -44,9 +44,9 @@ use std::fmt;
 use std::sync::Arc;
 
 /// Number of positions in a unit.
-pub const UNIT_POSITIONS: u32 = 65_536;
+pub const POSITIONS_PER_UNIT: u32 = 65_536;
 /// Number of units in the largest run.
-pub const RUN_UNITS_MAX: u32 = 64;
+pub const UNITS_PER_RUN_MAX: u32 = 64;
 
 /// The kind of index.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -59,7 +59,7 @@ pub enum IndexKind {
 
 #[cfg(feature = "sled")]
 impl IndexKind {
-    const fn tree_name(self) -> &'static str {
+    const fn sled_tree_name(self) -> &'static str {
         match self {
             Self::Reference => "references",
             Self::Customer => "customers",
@@ -82,13 +82,13 @@ pub trait IndexSource {
     ///
     /// # Errors
     /// Returns an error if the source is no longer available.
-    fn units(&self) -> Result<u32, Self::Error>;
+    fn unit_count(&self) -> Result<u32, Self::Error>;
 
     /// Returns a unit's fingerprint, or `None` if it is not available right now.
     ///
     /// # Errors
     /// Returns an error if the source is no longer available.
-    fn name(&self, unit: u32) -> Result<Option<UnitFingerprint>, Self::Error>;
+    fn unit_fingerprint(&self, unit: u32) -> Result<Option<UnitFingerprint>, Self::Error>;
 
     /// Returns a unit's entries, in any order.
     ///

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 /// A run's file and the error that it caused.
 pub(crate) type MergeError = (PathBuf, io::Error);
 
-fn in_file(path: &Path) -> impl Fn(io::Error) -> MergeError {
+fn error_with_path(path: &Path) -> impl Fn(io::Error) -> MergeError {
     |error| (path.to_owned(), error)
 }
 
@@ -22,7 +22,7 @@ pub(crate) fn merge_runs(
     let mut sources = Vec::new();
     for run in old.iter().filter(|run| run.bucket_count() > 0) {
         let path = path_of(run);
-        let reader = RunReader::open(&path, run).map_err(in_file(&path))?;
+        let reader = RunReader::open(&path, run).map_err(error_with_path(&path))?;
         let first_offset =
             u32::try_from(run.global_position(0) - merged.global_position(0)).unwrap_or(u32::MAX);
         sources.push((reader, first_offset, path));
@@ -33,7 +33,7 @@ pub(crate) fn merge_runs(
         return Ok(merged);
     }
     let path = path_of(&merged);
-    let mut writer = RunWriter::create(&path, &merged).map_err(in_file(&path))?;
+    let mut writer = RunWriter::create(&path, &merged).map_err(error_with_path(&path))?;
     let mut entries: Vec<HashedEntry> = Vec::new();
     for bucket in 0..merged.bucket_count() {
         entries.clear();
@@ -41,12 +41,12 @@ pub(crate) fn merge_runs(
             let is_in_bucket = |hash| merged.bucket_of(hash) == Some(bucket);
             let read = reader
                 .visit_while(is_in_bucket, |(hash, offset)| entries.push((hash, *first_offset + offset)));
-            read.map_err(in_file(path))?;
+            read.map_err(error_with_path(path))?;
         }
         // A stable sort keeps the positions of equal hashes in ascending order.
         entries.sort_by_key(|(hash, _)| *hash);
-        writer.push_bucket(&entries).map_err(in_file(&path))?;
+        writer.push_bucket(&entries).map_err(error_with_path(&path))?;
     }
-    writer.finish().map_err(in_file(&path))?;
+    writer.finish().map_err(error_with_path(&path))?;
     Ok(merged)
 }

@@ -1,12 +1,12 @@
 //! Runs (the entries of adjacent units, sorted by hash and divided into buckets) and the run list.
 
-use crate::{IndexEntry, RUN_UNITS_MAX, UNIT_POSITIONS, cold};
+use crate::{IndexEntry, POSITIONS_PER_UNIT, UNITS_PER_RUN_MAX, cold};
 use bincode::{Decode, Encode};
 use fen_store::hash_sort::sort_hashes;
 use std::ops::Range;
 
 /// The approximate number of entries per bucket, if the keys are distinct.
-const BUCKET_ENTRIES: usize = 128;
+const ENTRIES_PER_BUCKET: usize = 128;
 
 /// A stored entry: the key's hash and the position relative to the start of its run.
 pub(crate) type HashedEntry = (u32, u32);
@@ -44,12 +44,12 @@ impl IndexRun {
 
     /// Converts an offset within the run to a global position.
     pub(crate) fn global_position(&self, offset: u32) -> u64 {
-        u64::from(self.first) * u64::from(UNIT_POSITIONS) + u64::from(offset)
+        u64::from(self.first) * u64::from(POSITIONS_PER_UNIT) + u64::from(offset)
     }
 
     /// Returns the range of positions that the run covers.
     pub(crate) fn covered_range(&self) -> Range<u64> {
-        self.global_position(0)..u64::from(self.last + 1) * u64::from(UNIT_POSITIONS)
+        self.global_position(0)..u64::from(self.last + 1) * u64::from(POSITIONS_PER_UNIT)
     }
 
     /// Returns the bucket of a hash.
@@ -65,7 +65,7 @@ impl IndexRun {
 
 /// Returns the number of bucket bits for a run with this many entries.
 pub(crate) fn bucket_bits_for(entries: usize) -> Option<u8> {
-    let buckets = entries.div_ceil(BUCKET_ENTRIES);
+    let buckets = entries.div_ceil(ENTRIES_PER_BUCKET);
     (entries > 0).then(|| u8::try_from(buckets.next_power_of_two().trailing_zeros()).unwrap_or(16).min(16))
 }
 
@@ -83,24 +83,25 @@ fn checksum(key: &[u8], body: &[u8]) -> [u8; 4] {
 }
 
 /// The key of the run list.
-pub(crate) const LIST_KEY: [u8; 1] = [0];
+pub(crate) const RUN_LIST_KEY: [u8; 1] = [0];
 /// Incremented with every change to [`IndexRun`] or to a run's file. Up to version 2, the entries were in sled too.
-const LIST_VERSION: u8 = 3;
+const RUN_LIST_VERSION: u8 = 3;
 
 /// Encodes the run list.
-pub(crate) fn list_value(runs: &[IndexRun]) -> Vec<u8> {
-    cold::encode_table(LIST_VERSION, &runs, |bytes| checksum(&LIST_KEY, bytes))
+pub(crate) fn encode_run_list(runs: &[IndexRun]) -> Vec<u8> {
+    cold::encode_table(RUN_LIST_VERSION, &runs, |bytes| checksum(&RUN_LIST_KEY, bytes))
 }
 
 /// Decodes the run list, if it is intact and the runs are contiguous from the first unit.
-pub(crate) fn read_list(value: &[u8]) -> Option<Vec<IndexRun>> {
-    let runs: Vec<IndexRun> = cold::decode_table(LIST_VERSION, value, |bytes| checksum(&LIST_KEY, bytes))?;
+pub(crate) fn decode_run_list(value: &[u8]) -> Option<Vec<IndexRun>> {
+    let runs: Vec<IndexRun> =
+        cold::decode_table(RUN_LIST_VERSION, value, |bytes| checksum(&RUN_LIST_KEY, bytes))?;
     let mut next = 0;
     for run in &runs {
         let is_valid = run.first == next
             && run.last >= run.first
             && run.last < u32::MAX
-            && run.unit_count() <= RUN_UNITS_MAX
+            && run.unit_count() <= UNITS_PER_RUN_MAX
             && run.bits.is_none_or(|bits| bits <= 16);
         if !is_valid {
             return None;
@@ -112,11 +113,11 @@ pub(crate) fn read_list(value: &[u8]) -> Option<Vec<IndexRun>> {
 
 /// Returns the adjacent runs that are due to be merged: eight of the same size, below the maximum.
 pub(crate) fn runs_to_merge(runs: &[IndexRun]) -> Option<Range<usize>> {
-    const FAN_IN: usize = 8;
+    const MERGE_FAN_IN: usize = 8;
     let last = runs.last()?;
     let same_size_count = runs.iter().rev().take_while(|run| run.unit_count() == last.unit_count()).count();
-    let should_merge = same_size_count >= FAN_IN && last.unit_count() < RUN_UNITS_MAX;
-    should_merge.then(|| runs.len() - FAN_IN..runs.len())
+    let should_merge = same_size_count >= MERGE_FAN_IN && last.unit_count() < UNITS_PER_RUN_MAX;
+    should_merge.then(|| runs.len() - MERGE_FAN_IN..runs.len())
 }
 
 #[cfg(test)]

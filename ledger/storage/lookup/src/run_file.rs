@@ -10,7 +10,7 @@
 //! it also detects a corrupt table and the file of another run. A run without entries has no file.
 
 use crate::run::{HashedEntry, IndexRun};
-use fen_store::background::{WRITE_CHUNK_BYTES, write_with_pauses};
+use fen_store::background::{WRITE_CHUNK_BYTES, write_throttled};
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
@@ -26,7 +26,7 @@ fn checksum(run: &IndexRun, bucket: u32, entries: &[u8]) -> [u8; WORD_BYTES] {
     crc32c::crc32c_append(identity, entries).to_le_bytes()
 }
 
-fn table_bytes(run: &IndexRun) -> usize {
+fn bucket_table_bytes(run: &IndexRun) -> usize {
     (run.bucket_count() as usize + 1) * WORD_BYTES
 }
 
@@ -44,7 +44,13 @@ pub(crate) struct RunWriter<'a> {
 impl<'a> RunWriter<'a> {
     /// Creates the file of a run that has entries.
     pub(crate) fn create(path: &'a Path, run: &'a IndexRun) -> io::Result<Self> {
-        Ok(Self { path, run, file: File::create(path)?, pending: vec![0; table_bytes(run)], table: vec![0] })
+        Ok(Self {
+            path,
+            run,
+            file: File::create(path)?,
+            pending: vec![0; bucket_table_bytes(run)],
+            table: vec![0],
+        })
     }
 
     /// Appends the next bucket.
@@ -61,7 +67,7 @@ impl<'a> RunWriter<'a> {
         self.table.push(self.table[bucket] + to_u32(entries.len()));
         if self.pending.len() >= WRITE_CHUNK_BYTES {
             for chunk in self.pending.chunks(2 * WRITE_CHUNK_BYTES) {
-                write_with_pauses(|| self.file.write_all(chunk).and_then(|()| self.file.sync_data()))?;
+                write_throttled(|| self.file.write_all(chunk).and_then(|()| self.file.sync_data()))?;
             }
             self.pending.clear();
         }
@@ -70,9 +76,9 @@ impl<'a> RunWriter<'a> {
 
     /// Writes the table and makes the file durable.
     pub(crate) fn finish(mut self) -> io::Result<()> {
-        assert!(self.table.len() * WORD_BYTES == table_bytes(self.run), "every bucket is written");
+        assert!(self.table.len() * WORD_BYTES == bucket_table_bytes(self.run), "every bucket is written");
         let table: Vec<u8> = self.table.iter().flat_map(|count| count.to_le_bytes()).collect();
-        write_with_pauses(|| {
+        write_throttled(|| {
             self.file.write_all(&self.pending)?;
             self.file.rewind()?;
             self.file.write_all(&table)?;
@@ -106,7 +112,7 @@ fn locate_bucket(run: &IndexRun, bucket: u32, table: &[u8]) -> io::Result<(u64, 
     let ([first, end, ..], _) = table.as_chunks::<WORD_BYTES>() else { return Err(corrupt_file_error()) };
     let [first, end] = [first, end].map(|count| u64::from(u32::from_le_bytes(*count)));
     let count = end.checked_sub(first).ok_or_else(corrupt_file_error)?;
-    let before = table_bytes(run) as u64 + u64::from(bucket) * WORD_BYTES as u64;
+    let before = bucket_table_bytes(run) as u64 + u64::from(bucket) * WORD_BYTES as u64;
     Ok((before + first * ENTRY_BYTES as u64, WORD_BYTES as u64 + count * ENTRY_BYTES as u64))
 }
 
@@ -163,11 +169,11 @@ impl<'a> RunReader<'a> {
     /// Opens the file of a run that has entries, and checks that its table agrees with its length.
     pub(crate) fn open(path: &Path, run: &'a IndexRun) -> io::Result<Self> {
         let mut file = File::open(path)?;
-        let table = read_range(&mut file, 0, table_bytes(run) as u64)?;
+        let table = read_range(&mut file, 0, bucket_table_bytes(run) as u64)?;
         let counts =
             table.as_chunks::<WORD_BYTES>().0.iter().map(|count| u32::from_le_bytes(*count) as usize);
         let entry_count = counts.clone().next_back().unwrap_or(0);
-        let length = 2 * table_bytes(run) - WORD_BYTES + entry_count * ENTRY_BYTES;
+        let length = 2 * bucket_table_bytes(run) - WORD_BYTES + entry_count * ENTRY_BYTES;
         if entry_count == 0 || !counts.is_sorted() || file.metadata()?.len() != length as u64 {
             return Err(corrupt_file_error());
         }

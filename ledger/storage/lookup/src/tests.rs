@@ -1,7 +1,7 @@
 //! Tests the index against a plain map, including with corrupt, truncated and missing files.
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use crate::{IndexEntry, IndexKind, IndexSource, Lookup, UNIT_POSITIONS, UnitFingerprint};
+use crate::{IndexEntry, IndexKind, IndexSource, Lookup, POSITIONS_PER_UNIT, UnitFingerprint};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::fs;
@@ -19,11 +19,11 @@ struct TestIndexSource {
 impl IndexSource for TestIndexSource {
     type Error = String;
 
-    fn units(&self) -> Result<u32, String> {
+    fn unit_count(&self) -> Result<u32, String> {
         Ok(u32::try_from(self.units.len()).unwrap())
     }
 
-    fn name(&self, unit: u32) -> Result<Option<UnitFingerprint>, String> {
+    fn unit_fingerprint(&self, unit: u32) -> Result<Option<UnitFingerprint>, String> {
         let mut name = [self.ledger_tag; 32];
         name[..4].copy_from_slice(&unit.to_le_bytes());
         Ok(Some(name))
@@ -44,7 +44,9 @@ impl TestIndexSource {
         };
         let mut unit = |number: u32| {
             let entries = if number % 5 == 4 { 0 } else { entries };
-            (0..entries).map(|_| (u128::from(next_random(keys)) << 60, next_random(UNIT_POSITIONS))).collect()
+            (0..entries)
+                .map(|_| (u128::from(next_random(keys)) << 60, next_random(POSITIONS_PER_UNIT)))
+                .collect()
         };
         Self { units: (0..count).map(&mut unit).collect(), ledger_tag: 0 }
     }
@@ -53,8 +55,9 @@ impl TestIndexSource {
         let mut positions = BTreeSet::new();
         for (unit, entries) in (0u64..).zip(&self.units) {
             let of_key = entries.iter().filter(|(other, _)| *other == key);
-            positions
-                .extend(of_key.map(|(_, position)| unit * u64::from(UNIT_POSITIONS) + u64::from(*position)));
+            positions.extend(
+                of_key.map(|(_, position)| unit * u64::from(POSITIONS_PER_UNIT) + u64::from(*position)),
+            );
         }
         positions
     }
@@ -63,7 +66,7 @@ impl TestIndexSource {
 const TEST_INDEX_KIND: IndexKind = IndexKind::Reference;
 
 fn update_index(lookup: &Lookup, units: &TestIndexSource) {
-    lookup.feed(TEST_INDEX_KIND, units, &|| true).unwrap();
+    lookup.catch_up(TEST_INDEX_KIND, units, &|| true).unwrap();
 }
 
 /// Checks the index against the plain lists: it must return every position of a key within the range that it
@@ -72,7 +75,7 @@ fn assert_index_complete(lookup: &Lookup, units: &TestIndexSource, keys: u32) {
     for key in (0..keys).map(|key| u128::from(key) << 60) {
         for is_reversed in [false, true] {
             let Ok(found) = lookup.find(TEST_INDEX_KIND, key, is_reversed) else { return };
-            let covered = found.covered();
+            let indexed_position_count = found.indexed_position_count();
             let mut returned = Vec::new();
             for positions in found {
                 let Ok(positions) = positions else { return };
@@ -80,8 +83,10 @@ fn assert_index_complete(lookup: &Lookup, units: &TestIndexSource, keys: u32) {
             }
             // Another key may have the same hash, so the index may return extra positions but never fewer.
             let returned_set: BTreeSet<u64> = returned.iter().copied().collect();
-            let mut expected =
-                units.expected_positions(key).into_iter().filter(|position| *position < covered);
+            let mut expected = units
+                .expected_positions(key)
+                .into_iter()
+                .filter(|position| *position < indexed_position_count);
             assert!(
                 expected.all(|position| returned_set.contains(&position)),
                 "positions of key {key:x} are missing"
@@ -92,7 +97,7 @@ fn assert_index_complete(lookup: &Lookup, units: &TestIndexSource, keys: u32) {
 }
 
 fn is_complete(lookup: &Lookup, units: &TestIndexSource) -> bool {
-    lookup.covered(TEST_INDEX_KIND) == units.units.len() as u64 * u64::from(UNIT_POSITIONS)
+    lookup.indexed_position_count(TEST_INDEX_KIND) == units.units.len() as u64 * u64::from(POSITIONS_PER_UNIT)
 }
 
 proptest! {
@@ -125,7 +130,7 @@ fn runs_merge_and_a_very_frequent_key_is_found() {
     let directory = tempfile::tempdir().unwrap();
     let lookup = Lookup::new(directory.path());
     let mut units = TestIndexSource::random(70, 40, 7);
-    units.units[3] = (0..UNIT_POSITIONS).map(|position| (1 << 60, position)).collect();
+    units.units[3] = (0..POSITIONS_PER_UNIT).map(|position| (1 << 60, position)).collect();
     update_index(&lookup, &units);
     assert!(is_complete(&lookup, &units));
     let found: Vec<u64> =
@@ -154,11 +159,11 @@ fn index_of_a_different_ledger_is_rebuilt() {
         wait_until_closed(directory.path());
         let lookup = Lookup::new(directory.path());
         assert_eq!(
-            lookup.covered(TEST_INDEX_KIND),
+            lookup.indexed_position_count(TEST_INDEX_KIND),
             0,
             "the index serves nothing until it is verified against the source"
         );
-        assert!(lookup.feed(TEST_INDEX_KIND, &other, &|| true).is_err());
+        assert!(lookup.catch_up(TEST_INDEX_KIND, &other, &|| true).is_err());
         assert!(lookup.find(TEST_INDEX_KIND, 0, false).is_err());
         update_index(&lookup, &other);
         assert!(is_complete(&lookup, &other));
@@ -192,9 +197,9 @@ fn list_files_recursively(directory: &Path) -> Vec<std::path::PathBuf> {
 /// updates.
 fn assert_recovers(directory: &Path, units: &TestIndexSource, keys: u32, description: &str) {
     let lookup = Lookup::new(directory);
-    let _first = lookup.feed(TEST_INDEX_KIND, units, &|| true);
+    let _first = lookup.catch_up(TEST_INDEX_KIND, units, &|| true);
     assert_index_complete(&lookup, units, keys);
-    let _second = lookup.feed(TEST_INDEX_KIND, units, &|| true);
+    let _second = lookup.catch_up(TEST_INDEX_KIND, units, &|| true);
     update_index(&lookup, units);
     assert!(is_complete(&lookup, units), "{description}");
     assert_index_complete(&lookup, units, keys);
@@ -248,7 +253,7 @@ fn index_resumes_after_a_crash_at_any_point() {
         copies.lock().unwrap().push(directory);
         true
     };
-    lookup.feed(TEST_INDEX_KIND, &units, &take_snapshot).unwrap();
+    lookup.catch_up(TEST_INDEX_KIND, &units, &take_snapshot).unwrap();
     for (snapshot_index, directory) in copies.into_inner().unwrap().into_iter().enumerate() {
         if snapshot_index % 2 == 1 {
             // Simulate a torn in-flight write.

@@ -12,9 +12,9 @@
 use crate::bucket::Bucket;
 use crate::memory_file::{BufferedFile, TemporaryFiles, read_all};
 use crate::url::open_bucket;
-use crate::{KEY_FILE_VARIABLE, archive_keys, invalid_input, is_url, required_keys};
+use crate::{KEY_FILE_VARIABLE, archive_keys, invalid_input, is_url, required_archive_keys};
 use fen_encryption::Keys;
-use fen_encryption::keys::{SEAL_OVERHEAD_BYTES, is_sealed};
+use fen_encryption::keys::{ENCRYPTION_OVERHEAD_BYTES, has_encryption_header};
 use fen_store::disk::{Disk, File, RealDisk};
 use fen_store::log_archive::{self, ArchiveError};
 use std::collections::BTreeSet;
@@ -25,7 +25,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// Opens the log archive at a location, with the keys that the environment names. Does not access the location.
 pub fn open_archive(location: &Path) -> io::Result<Arc<dyn Disk>> {
     let (backend, keys) = if is_url(location) {
-        (ArchiveBackend::Bucket(open_bucket(location)?), Some(required_keys()?))
+        (ArchiveBackend::Bucket(open_bucket(location)?), Some(required_archive_keys()?))
     } else {
         (ArchiveBackend::Directory(Arc::new(RealDisk::for_shared_directory(location))), archive_keys()?)
     };
@@ -70,13 +70,13 @@ fn seal(keys: Option<&Keys>, path: &Path, bytes: &[u8]) -> io::Result<Vec<u8>> {
     }
 }
 
-fn starts_sealed(file: &dyn File) -> io::Result<bool> {
-    if file.size()? < SEAL_OVERHEAD_BYTES {
+fn starts_with_encryption_header(file: &dyn File) -> io::Result<bool> {
+    if file.size()? < ENCRYPTION_OVERHEAD_BYTES {
         return Ok(false);
     }
-    let mut header = vec![0; usize::try_from(SEAL_OVERHEAD_BYTES).map_err(io::Error::other)?];
+    let mut header = vec![0; usize::try_from(ENCRYPTION_OVERHEAD_BYTES).map_err(io::Error::other)?];
     file.read_at(&mut header, 0)?;
-    Ok(is_sealed(&header))
+    Ok(has_encryption_header(&header))
 }
 
 impl ArchiveDisk {
@@ -90,7 +90,7 @@ impl ArchiveDisk {
     }
 
     fn decrypt(&self, path: &Path, stored: Vec<u8>) -> io::Result<Vec<u8>> {
-        if !is_sealed(&stored) {
+        if !has_encryption_header(&stored) {
             return Ok(Vec::new());
         }
         let keys = self.keys.as_ref().filter(|keys| !keys.lacks_key_for(&stored)).ok_or_else(|| {
@@ -107,7 +107,7 @@ impl Disk for ArchiveDisk {
         let stored = match &self.backend {
             ArchiveBackend::Directory(disk) => {
                 let file = disk.open(path)?;
-                if !starts_sealed(&*file)? {
+                if !starts_with_encryption_header(&*file)? {
                     return Ok(file);
                 }
                 read_all(&*file)?
@@ -129,7 +129,7 @@ impl Disk for ArchiveDisk {
             let sealed = seal(keys.as_deref(), &path, bytes)?;
             match &backend {
                 ArchiveBackend::Directory(disk) => create_exclusive(&**disk, &path, &sealed),
-                ArchiveBackend::Bucket(bucket) => bucket.put_new(&path, &sealed),
+                ArchiveBackend::Bucket(bucket) => bucket.put_if_absent(&path, &sealed),
             }
         }))))
     }

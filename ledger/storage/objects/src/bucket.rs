@@ -15,7 +15,7 @@ pub trait Bucket: Send + Sync {
     /// Writes or replaces an object atomically and durably.
     fn put(&self, path: &Path, bytes: &[u8]) -> io::Result<()>;
     /// Writes an object only if it does not exist, and returns `AlreadyExists` otherwise.
-    fn put_new(&self, path: &Path, bytes: &[u8]) -> io::Result<()>;
+    fn put_if_absent(&self, path: &Path, bytes: &[u8]) -> io::Result<()>;
     /// Returns the sorted names of the objects and prefixes directly below a path.
     fn list(&self, directory: &Path) -> io::Result<Vec<String>>;
     /// Deletes an object. Succeeds if it does not exist.

@@ -15,9 +15,9 @@
 use crate::bucket::Bucket;
 use crate::memory_file::{TemporaryFiles, read_all};
 use crate::url::open_bucket;
-use crate::{invalid_input, required_keys};
+use crate::{invalid_input, required_archive_keys};
 use fen_encryption::Keys;
-use fen_encryption::keys::SEAL_OVERHEAD_BYTES;
+use fen_encryption::keys::ENCRYPTION_OVERHEAD_BYTES;
 use fen_store::disk::{Disk, File};
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,9 +28,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 const ARCHIVE_DIRECTORY: &str = "journal/archive";
 const URL_EXTENSION: &str = "url";
 /// Appended to the name of a file that is in the bucket, for its local marker.
-const MARKER_SUFFIX: &str = ".remote";
+const REMOTE_MARKER_SUFFIX: &str = ".remote";
 const BLOCK_BYTES: u64 = 64 << 10;
-const SEALED_BLOCK_BYTES: u64 = BLOCK_BYTES + SEAL_OVERHEAD_BYTES;
+const ENCRYPTED_BLOCK_BYTES: u64 = BLOCK_BYTES + ENCRYPTION_OVERHEAD_BYTES;
 
 /// Wraps a node's data directory, so that it follows the URLs that [`set_history_url`] records.
 pub fn with_remote_history(disk: Arc<dyn Disk>) -> Arc<dyn Disk> {
@@ -68,13 +68,13 @@ pub(crate) struct HistoryBucket {
     pub(crate) keys: Keys,
 }
 
-fn block_name(name: &Path, block: u64, size: u64) -> String {
+fn block_associated_data(name: &Path, block: u64, size: u64) -> String {
     format!("{}#{block}/{size}", name.display())
 }
 
 impl HistoryBucket {
     fn open(url: &Path) -> io::Result<Self> {
-        Ok(Self { bucket: open_bucket(url)?, keys: required_keys()? })
+        Ok(Self { bucket: open_bucket(url)?, keys: required_archive_keys()? })
     }
 
     fn open_object(self: &Arc<Self>, name: &Path) -> io::Result<RemoteFile> {
@@ -91,7 +91,7 @@ impl HistoryBucket {
         for (number, block) in
             (0..).zip(bytes.chunks(usize::try_from(BLOCK_BYTES).map_err(io::Error::other)?))
         {
-            let name = block_name(name, number, bytes.len() as u64);
+            let name = block_associated_data(name, number, bytes.len() as u64);
             sealed.extend(self.keys.seal(&name, block).map_err(io::Error::other)?);
         }
         self.bucket.put(name, &sealed)?;
@@ -119,13 +119,14 @@ impl File for RemoteFile {
             return Ok(());
         }
         let first = offset / BLOCK_BYTES;
-        let range = first * SEALED_BLOCK_BYTES
-            ..(end.div_ceil(BLOCK_BYTES) * SEALED_BLOCK_BYTES).min(self.stored_size);
+        let range = first * ENCRYPTED_BLOCK_BYTES
+            ..(end.div_ceil(BLOCK_BYTES) * ENCRYPTED_BLOCK_BYTES).min(self.stored_size);
         let sealed = self.remote.bucket.get_range(&self.name, range)?;
         let to_index = |offset: u64| usize::try_from(offset).map_err(io::Error::other);
         let mut plain = Vec::new();
-        for (number, block) in (first..).zip(sealed.chunks(to_index(SEALED_BLOCK_BYTES)?)) {
-            let opened = self.remote.keys.open(&block_name(&self.name, number, size), block.to_vec());
+        for (number, block) in (first..).zip(sealed.chunks(to_index(ENCRYPTED_BLOCK_BYTES)?)) {
+            let opened =
+                self.remote.keys.open(&block_associated_data(&self.name, number, size), block.to_vec());
             plain.extend(opened.map_err(|reason| io::Error::new(io::ErrorKind::InvalidData, reason))?);
         }
         let start = to_index(offset % BLOCK_BYTES)?;
@@ -145,7 +146,7 @@ impl File for RemoteFile {
     fn size(&self) -> io::Result<u64> {
         Ok(self
             .stored_size
-            .saturating_sub(self.stored_size.div_ceil(SEALED_BLOCK_BYTES) * SEAL_OVERHEAD_BYTES))
+            .saturating_sub(self.stored_size.div_ceil(ENCRYPTED_BLOCK_BYTES) * ENCRYPTION_OVERHEAD_BYTES))
     }
 
     fn allocate(&self, _size: u64) -> io::Result<()> {
@@ -171,9 +172,9 @@ fn file_name_of(path: &Path) -> &Path {
     Path::new(path.file_name().unwrap_or_default())
 }
 
-fn marker_of(path: &Path) -> PathBuf {
+fn remote_marker_path(path: &Path) -> PathBuf {
     let mut marker = path.as_os_str().to_owned();
-    marker.push(MARKER_SUFFIX);
+    marker.push(REMOTE_MARKER_SUFFIX);
     marker.into()
 }
 
@@ -201,7 +202,7 @@ impl HistoryDisk {
         Ok(Some(remote))
     }
 
-    fn remote_of_file(&self, path: &Path) -> io::Result<Option<Arc<HistoryBucket>>> {
+    fn remote_bucket_for_file(&self, path: &Path) -> io::Result<Option<Arc<HistoryBucket>>> {
         path.parent().map_or(Ok(None), |directory| self.remote_bucket_for(directory))
     }
 }
@@ -212,14 +213,14 @@ impl Disk for HistoryDisk {
         if !is_missing(&local) {
             return local;
         }
-        let Some(remote) = self.remote_of_file(path)? else { return local };
-        self.local.open(&marker_of(path))?;
+        let Some(remote) = self.remote_bucket_for_file(path)? else { return local };
+        self.local.open(&remote_marker_path(path))?;
         let file = remote.open_object(file_name_of(path));
         Ok(Arc::new(file.map_err(|error| io::Error::new(io::ErrorKind::NotFound, error))?))
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        if self.remote_of_file(path)?.is_some() {
+        if self.remote_bucket_for_file(path)?.is_some() {
             return Ok(self.drafts.create(path));
         }
         self.local.create(path)
@@ -235,7 +236,7 @@ impl Disk for HistoryDisk {
             return Ok(names);
         }
         for name in &mut names {
-            name.truncate(name.strip_suffix(MARKER_SUFFIX).unwrap_or(name).len());
+            name.truncate(name.strip_suffix(REMOTE_MARKER_SUFFIX).unwrap_or(name).len());
         }
         names.sort();
         names.dedup();
@@ -243,10 +244,10 @@ impl Disk for HistoryDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        match (self.drafts.take(from), self.remote_of_file(to)?) {
+        match (self.drafts.take(from), self.remote_bucket_for_file(to)?) {
             (Some(draft), Some(remote)) => {
                 remote.upload(file_name_of(to), &draft.lock_bytes())?;
-                let marker = marker_of(to);
+                let marker = remote_marker_path(to);
                 self.local.open(&marker).or_else(|_| self.local.create(&marker))?.sync()
             }
             (None, _) | (_, None) => self.local.rename(from, to),
@@ -258,8 +259,8 @@ impl Disk for HistoryDisk {
             return Ok(());
         }
         let local = self.local.remove(path);
-        match self.remote_of_file(path)? {
-            Some(_) if is_missing(&local) => self.local.remove(&marker_of(path)),
+        match self.remote_bucket_for_file(path)? {
+            Some(_) if is_missing(&local) => self.local.remove(&remote_marker_path(path)),
             Some(_) | None => local,
         }
     }

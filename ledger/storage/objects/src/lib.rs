@@ -27,7 +27,7 @@ mod url;
 pub use archive_disk::{create_exclusive, open_archive};
 pub use bucket::Bucket;
 pub use history::{has_history_url, set_history_url, with_remote_history};
-pub use probe::{ProbeError, check_mount, probe_storage_guarantees};
+pub use probe::{ProbeError, probe_storage_guarantees, reject_mounted_bucket};
 pub use url::open_bucket;
 
 use fen_encryption::Keys;
@@ -64,7 +64,7 @@ pub fn archive_keys() -> io::Result<Option<Keys>> {
 }
 
 /// Loads the keys for a bucket, which requires them.
-pub fn required_keys() -> io::Result<Keys> {
+pub fn required_archive_keys() -> io::Result<Keys> {
     archive_keys()?.ok_or_else(|| {
         invalid_input(format!(
             "data in a bucket must be encrypted: set {KEY_FILE_VARIABLE} to a file with the output of `openssl rand -hex 32`"

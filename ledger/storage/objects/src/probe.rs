@@ -1,7 +1,7 @@
 //! Checks that a location gives the guarantees that backups, the log archive and the fence rely on.
 //!
 //! [`probe_storage_guarantees`] tests those that one machine can observe. It cannot observe whether a synced file has left the machine, so
-//! [`check_mount`] rejects by name the file systems that emulate a directory on a bucket.
+//! [`reject_mounted_bucket`] rejects by name the file systems that emulate a directory on a bucket.
 
 use crate::archive_disk::create_exclusive;
 use crate::memory_file::read_all;
@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The type or source of a mount, as the kernel lists it, and the product's name.
-const BUCKET_MOUNTS: [(&str, &str); 7] = [
+const BUCKET_FILESYSTEM_TYPES: [(&str, &str); 7] = [
     ("fuse.rclone", "rclone mount"),
     ("fuse.s3fs", "s3fs"),
     ("mountpoint-s3", "Mountpoint for Amazon S3"),
@@ -52,7 +52,7 @@ pub enum ProbeError {
 }
 
 /// Rejects a directory on a mounted bucket. The directory need not exist yet.
-pub fn check_mount(location: &Path) -> Result<(), ProbeError> {
+pub fn reject_mounted_bucket(location: &Path) -> Result<(), ProbeError> {
     if crate::is_url(location) {
         return Ok(());
     }
@@ -61,12 +61,12 @@ pub fn check_mount(location: &Path) -> Result<(), ProbeError> {
         return Ok(());
     };
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    bucket_mount(&mounts, &directory)
+    mounted_bucket_product(&mounts, &directory)
         .map_or(Ok(()), |product| Err(ProbeError::MountedBucket { location: location.to_owned(), product }))
 }
 
 /// Returns the product that provides a directory, if it is a mounted bucket.
-pub(crate) fn bucket_mount(mounts: &str, directory: &Path) -> Option<&'static str> {
+pub(crate) fn mounted_bucket_product(mounts: &str, directory: &Path) -> Option<&'static str> {
     let containing = mounts.lines().filter_map(|line| {
         let mut fields = line.split(' ');
         let (source, point, kind) = (fields.next()?, fields.next()?.replace("\\040", " "), fields.next()?);
@@ -74,7 +74,10 @@ pub(crate) fn bucket_mount(mounts: &str, directory: &Path) -> Option<&'static st
     });
     // Of two mounts on one point, the later hides the earlier.
     let (_, source, kind) = containing.max_by_key(|(length, _, _)| *length)?;
-    BUCKET_MOUNTS.iter().find(|(name, _)| *name == kind || *name == source).map(|(_, product)| *product)
+    BUCKET_FILESYSTEM_TYPES
+        .iter()
+        .find(|(name, _)| *name == kind || *name == source)
+        .map(|(_, product)| *product)
 }
 
 /// Exercises an existing directory with a temporary file. The error names the first guarantee that it lacks.

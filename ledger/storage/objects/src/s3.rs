@@ -123,30 +123,30 @@ impl S3Bucket {
         Ok(Self { store: builder.build().map_err(to_io_error)?, prefix: PathBuf::from(prefix) })
     }
 
-    fn store_and_key(&self, path: &Path) -> io::Result<(AmazonS3, Key)> {
+    fn client_and_object_key(&self, path: &Path) -> io::Result<(AmazonS3, Key)> {
         let key = Key::parse(self.prefix.join(path).to_string_lossy()).map_err(io::Error::other)?;
         Ok((self.store.clone(), key))
     }
 
     fn upload(&self, path: &Path, bytes: &[u8], mode: PutMode) -> io::Result<()> {
-        let ((store, key), payload) = (self.store_and_key(path)?, PutPayload::from(bytes.to_vec()));
+        let ((store, key), payload) = (self.client_and_object_key(path)?, PutPayload::from(bytes.to_vec()));
         run(async move { store.put_opts(&key, payload, mode.into()).await.map(drop) })
     }
 }
 
 impl Bucket for S3Bucket {
     fn get(&self, path: &Path) -> io::Result<Vec<u8>> {
-        let (store, key) = self.store_and_key(path)?;
+        let (store, key) = self.client_and_object_key(path)?;
         run(async move { store.get(&key).await?.bytes().await }).map(Vec::from)
     }
 
     fn get_range(&self, path: &Path, range: Range<u64>) -> io::Result<Vec<u8>> {
-        let (store, key) = self.store_and_key(path)?;
+        let (store, key) = self.client_and_object_key(path)?;
         run(async move { store.get_range(&key, range).await }).map(Vec::from)
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {
-        let (store, key) = self.store_and_key(path)?;
+        let (store, key) = self.client_and_object_key(path)?;
         Ok(run(async move { store.head(&key).await })?.size)
     }
 
@@ -154,7 +154,7 @@ impl Bucket for S3Bucket {
         self.upload(path, bytes, PutMode::Overwrite)
     }
 
-    fn put_new(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
+    fn put_if_absent(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         match self.upload(path, bytes, PutMode::Create) {
             // A retry collides with its own first attempt if only the response was lost.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists && self.get(path)? == bytes => Ok(()),
@@ -163,7 +163,7 @@ impl Bucket for S3Bucket {
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
-        let (store, key) = self.store_and_key(directory)?;
+        let (store, key) = self.client_and_object_key(directory)?;
         let listed = run(async move { store.list_with_delimiter(Some(&key)).await })?;
         let keys = listed.common_prefixes.iter().chain(listed.objects.iter().map(|object| &object.location));
         let mut names: Vec<String> = keys.filter_map(|key| key.filename().map(str::to_owned)).collect();
@@ -173,7 +173,7 @@ impl Bucket for S3Bucket {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        let (store, key) = self.store_and_key(path)?;
+        let (store, key) = self.client_and_object_key(path)?;
         match run(async move { store.delete(&key).await }) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed,

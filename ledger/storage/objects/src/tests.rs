@@ -6,7 +6,7 @@ use crate::archive_disk::{ArchiveBackend, ArchiveDisk};
 use crate::bucket::Bucket;
 use crate::history::{HistoryBucket, HistoryDisk};
 use crate::memory_file::read_all;
-use crate::probe::bucket_mount;
+use crate::probe::mounted_bucket_product;
 use crate::url::parse_url;
 use crate::{ProbeError, create_exclusive, probe_storage_guarantees};
 use fen_encryption::Keys;
@@ -43,7 +43,7 @@ impl Bucket for MemoryBucket {
         Ok(())
     }
 
-    fn put_new(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
+    fn put_if_absent(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         if self.get(path).is_ok() && !self.ignores_conditions {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
@@ -127,7 +127,7 @@ fn mounted_buckets_are_recognised() {
                   store:fen /mnt/my\\040bucket fuse.rclone rw 0 0\n\
                   nas:/fen /mnt/my\\040bucket/nfs nfs4 rw 0 0\n\
                   mountpoint-s3 /mnt/s3 fuse rw 0 0\n";
-    let product = |directory: &str| bucket_mount(mounts, Path::new(directory));
+    let product = |directory: &str| mounted_bucket_product(mounts, Path::new(directory));
     assert_eq!(product("/mnt/my bucket/fen"), Some("rclone mount"));
     assert_eq!(product("/mnt/s3"), Some("Mountpoint for Amazon S3"));
     assert_eq!((product("/mnt/my bucket/nfs/fen"), product("/mnt/s3-copy")), (None, None));

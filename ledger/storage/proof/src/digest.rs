@@ -183,15 +183,17 @@ impl Digest {
             let allows_state_hash = digest.totals.is_empty() && digest.books.is_none();
             let last = digest.totals.last().map(|line| line.ledger);
             let line = lines.parse_next_line(expected, |line| match line.strip_prefix("books ") {
-                Some(books) if allows_state_hash => parse_hex(books).map(ExtensionLine::Books),
+                Some(books) if allows_state_hash => parse_hex(books).map(DigestExtensionLine::Books),
                 Some(_) | None => parse_total(line)
                     .filter(|total| last.is_none_or(|last| last < total.ledger))
-                    .map(ExtensionLine::Total),
+                    .map(DigestExtensionLine::Total),
             })?;
             match line {
-                ExtensionLine::Books(books) => digest.books = Some(books),
-                ExtensionLine::Total(total) if digest.totals.len() < TOTALS_MAX => digest.totals.push(total),
-                ExtensionLine::Total(_) => return Err(ProofError::Spelling),
+                DigestExtensionLine::Books(books) => digest.books = Some(books),
+                DigestExtensionLine::Total(total) if digest.totals.len() < TOTALS_MAX => {
+                    digest.totals.push(total);
+                }
+                DigestExtensionLine::Total(_) => return Err(ProofError::Spelling),
             }
         }
         // Reject any non-canonical encoding, such as upper-case hexadecimal digits.
@@ -199,7 +201,7 @@ impl Digest {
     }
 }
 
-enum ExtensionLine {
+enum DigestExtensionLine {
     Books([u8; 32]),
     Total(DigestTotals),
 }

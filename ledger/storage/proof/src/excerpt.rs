@@ -17,7 +17,7 @@
 
 use crate::digest::Digest;
 use crate::error::ProofError;
-use crate::file::{RECORD_BYTES, read_path, split_at_blank_line, write_path};
+use crate::file::{RECORD_BYTES, read_proof_path, split_at_blank_line, write_proof_path};
 use crate::note::PublicKey;
 use crate::text::{TextLines, from_base64, leaf_count, parse_decimal, to_base64};
 use crate::tree::{NEIGHBOURS_MAX, TreeHash, check_neighbours};
@@ -51,7 +51,7 @@ impl Excerpt {
             // Writing to a string cannot fail.
             let _ = writeln!(out, "{}", to_base64(record));
         }
-        write_path(&self.path, &mut out);
+        write_proof_path(&self.path, &mut out);
         out + &self.note
     }
 
@@ -72,7 +72,7 @@ impl Excerpt {
         })?;
         let record = |_| lines.parse_next_line("a record, base64 of 128 bytes", from_base64);
         let records = (0..count).map(record).collect::<Result<Vec<[u8; RECORD_BYTES]>, _>>()?;
-        let path = read_path(&mut lines)?;
+        let path = read_proof_path(&mut lines)?;
         let digest = Digest::open_at_line(note, note_line, key)?;
         let leaves = records.iter().map(|record| TreeHash::leaf(record)).collect();
         check_neighbours(leaves, first, digest.head.size, &path, &digest.head.root)?;

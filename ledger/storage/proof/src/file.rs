@@ -69,7 +69,7 @@ pub enum Checked {
     },
 }
 
-pub(crate) fn write_path(path: &[TreeHash], out: &mut String) {
+pub(crate) fn write_proof_path(path: &[TreeHash], out: &mut String) {
     for hash in path {
         // Writing to a string cannot fail.
         let _ = writeln!(out, "{hash}");
@@ -77,7 +77,7 @@ pub(crate) fn write_path(path: &[TreeHash], out: &mut String) {
     out.push('\n');
 }
 
-pub(crate) fn read_path(lines: &mut TextLines<'_>) -> Result<Vec<TreeHash>, ProofError> {
+pub(crate) fn read_proof_path(lines: &mut TextLines<'_>) -> Result<Vec<TreeHash>, ProofError> {
     let mut path = Vec::new();
     while !lines.is_empty() {
         path.push(lines.parse_next_line("a hash, base64 of 32 bytes", parse_tree_hash)?);
@@ -100,7 +100,7 @@ impl Inclusion {
     pub fn to_text(&self) -> String {
         let mut out =
             format!("{INCLUSION_PROOF_HEADER}\nextra {}\nindex {}\n", to_base64(&self.record), self.index);
-        write_path(&self.path, &mut out);
+        write_proof_path(&self.path, &mut out);
         out + &self.note
     }
 
@@ -114,7 +114,7 @@ impl Inclusion {
         let index = lines.parse_next_line("`index` and the record's number", |line| {
             leaf_count(line.strip_prefix("index ")?)
         })?;
-        let path = read_path(&mut lines)?;
+        let path = read_proof_path(&mut lines)?;
         let digest = Digest::open_at_line(note, note_line, key)?;
         let size = digest.head.size;
         check_inclusion(&TreeHash::leaf(&record), index, size, &path, &digest.head.root)?;
@@ -130,7 +130,7 @@ impl Consistency {
     /// Returns the text of the file.
     pub fn to_text(&self) -> String {
         let mut out = format!("{CONSISTENCY_PROOF_HEADER}\n");
-        write_path(&self.path, &mut out);
+        write_proof_path(&self.path, &mut out);
         format!("{out}{}\n{}", self.older, self.newer)
     }
 
@@ -138,7 +138,7 @@ impl Consistency {
         let (head, notes, older_line) = split_at_blank_line(text, 1)?;
         let mut lines = TextLines::new(head, 1);
         lines.parse_next_line("the kind of proof", Some)?;
-        let path = read_path(&mut lines)?;
+        let path = read_proof_path(&mut lines)?;
         // A digest contains one blank line, and the next blank line ends it.
         let (older_text, rest, signature_line) = split_at_blank_line(notes, older_line)?;
         let (signatures, newer, newer_line) = split_at_blank_line(rest, signature_line)?;
@@ -146,7 +146,7 @@ impl Consistency {
         let proof = Self { path, older, newer: newer.to_owned() };
         let older = Digest::open_at_line(&proof.older, older_line, key)?;
         let newer = Digest::open_at_line(newer, newer_line, key)?;
-        check_successor(&older, &newer)?;
+        check_digest_succession(&older, &newer)?;
         check_consistency(&older.head, &newer.head, &proof.path)?;
         if proof.to_text() != text {
             return Err(ProofError::Spelling);
@@ -156,7 +156,7 @@ impl Consistency {
 }
 
 /// Checks that the newer digest can be a later digest of the same ledger.
-fn check_successor(older: &Digest, newer: &Digest) -> Result<(), ProofError> {
+fn check_digest_succession(older: &Digest, newer: &Digest) -> Result<(), ProofError> {
     if (&older.origin, older.identity) != (&newer.origin, newer.identity) {
         return Err(ProofError::TwoLedgers {
             older: older.describe_origin(),

@@ -18,7 +18,7 @@ use sha2::{Digest as _, Sha256};
 
 /// The maximum number of signatures on one note.
 pub const SIGNATURES_MAX: usize = 16;
-const ED25519_KIND: u8 = 1;
+const ED25519_ALGORITHM_ID: u8 = 1;
 const SIGNATURE_BYTES: usize = 64;
 const PRIVATE_KEY_PREFIX: &str = "PRIVATE+KEY+";
 
@@ -26,8 +26,11 @@ const PRIVATE_KEY_PREFIX: &str = "PRIVATE+KEY+";
 type KeyId = [u8; 4];
 
 fn key_id(name: &str, public: &[u8; 32]) -> KeyId {
-    let digest =
-        Sha256::new().chain_update(name).chain_update([b'\n', ED25519_KIND]).chain_update(public).finalize();
+    let digest = Sha256::new()
+        .chain_update(name)
+        .chain_update([b'\n', ED25519_ALGORITHM_ID])
+        .chain_update(public)
+        .finalize();
     [digest[0], digest[1], digest[2], digest[3]]
 }
 
@@ -48,11 +51,11 @@ fn parse_key(text: &str) -> Option<(&str, &str, [u8; 32])> {
     let (name, rest) = text.split_once('+')?;
     let (id, key) = rest.split_once('+')?;
     let [kind, key @ ..] = from_base64::<33>(key)?;
-    (kind == ED25519_KIND && is_valid_name(name)).then_some((name, id, key))
+    (kind == ED25519_ALGORITHM_ID && is_valid_name(name)).then_some((name, id, key))
 }
 
 fn encode_ed25519_key(key: &[u8; 32]) -> String {
-    let mut bytes = [ED25519_KIND; 33];
+    let mut bytes = [ED25519_ALGORITHM_ID; 33];
     bytes[1..].copy_from_slice(key);
     to_base64(&bytes)
 }

@@ -146,15 +146,15 @@ pub fn consistency<S: Subtrees>(trees: &mut S, older: u64, newer: u64) -> Result
 
 /// A position on a proof path: the index of a leaf or subtree, and the last index at the same level of the
 /// tree.
-struct PathCursor {
+struct ProofPathCursor {
     position: u64,
     last: u64,
 }
 
-impl PathCursor {
+impl ProofPathCursor {
     /// Returns whether the next hash of the path is a left sibling, after ascending to the level that
     /// determines this.
-    fn is_left(&mut self) -> bool {
+    fn next_is_left_sibling(&mut self) -> bool {
         if self.position & 1 == 1 {
             return true;
         }
@@ -188,13 +188,17 @@ pub fn check_inclusion(
     if index >= size {
         return Err(ProofError::IndexBeyondTree { index, size });
     }
-    let mut cursor = PathCursor { position: index, last: size - 1 };
+    let mut cursor = ProofPathCursor { position: index, last: size - 1 };
     let mut hash = *leaf;
     for step in path {
         if cursor.last == 0 {
             return Err(ProofError::PathLength);
         }
-        hash = if cursor.is_left() { TreeHash::node(step, &hash) } else { TreeHash::node(&hash, step) };
+        hash = if cursor.next_is_left_sibling() {
+            TreeHash::node(step, &hash)
+        } else {
+            TreeHash::node(&hash, step)
+        };
         cursor.move_to_parent();
     }
     if cursor.last != 0 {
@@ -269,7 +273,7 @@ pub fn check_consistency(older: &TreeHead, newer: &TreeHead, path: &[TreeHash]) 
             ([_, ..], _) => Err(ProofError::PathLength),
         };
     }
-    let mut cursor = PathCursor { position: older.size - 1, last: newer.size - 1 };
+    let mut cursor = ProofPathCursor { position: older.size - 1, last: newer.size - 1 };
     while cursor.position & 1 == 1 {
         cursor.move_to_parent();
     }
@@ -285,7 +289,7 @@ pub fn check_consistency(older: &TreeHead, newer: &TreeHead, path: &[TreeHash]) 
         if cursor.last == 0 {
             return Err(ProofError::PathLength);
         }
-        if cursor.is_left() {
+        if cursor.next_is_left_sibling() {
             old = TreeHash::node(step, &old);
             new = TreeHash::node(step, &new);
         } else {

@@ -28,7 +28,7 @@ fn leaves(count: u64) -> Leaves {
 }
 
 /// A literal implementation of section 2.1.
-fn definition(leaves: &[TreeHash]) -> TreeHash {
+fn reference_root(leaves: &[TreeHash]) -> TreeHash {
     match leaves {
         [] => TreeHash::empty(),
         [one] => *one,
@@ -37,7 +37,7 @@ fn definition(leaves: &[TreeHash]) -> TreeHash {
             while split * 2 < more.len() {
                 split *= 2;
             }
-            TreeHash::node(&definition(&more[..split]), &definition(&more[split..]))
+            TreeHash::node(&reference_root(&more[..split]), &reference_root(&more[split..]))
         }
     }
 }
@@ -82,7 +82,7 @@ fn inclusion_proofs_verify_for_all_small_trees() {
     for size in 0..70 {
         let mut tree = leaves(size);
         let root_hash = root(&mut tree, size).unwrap();
-        assert_eq!(root_hash, definition(&tree.0));
+        assert_eq!(root_hash, reference_root(&tree.0));
         for index in 0..size {
             let leaf = tree.0[usize::try_from(index).unwrap()];
             let path = inclusion(&mut tree, index, size).unwrap();
@@ -170,7 +170,7 @@ proptest! {
         let index = position % size;
         let mut tree = leaves(size);
         let root_hash = root(&mut tree, size).unwrap();
-        prop_assert_eq!(root_hash, definition(&tree.0));
+        prop_assert_eq!(root_hash, reference_root(&tree.0));
         let leaf = tree.0[usize::try_from(index).unwrap()];
         let mut path = inclusion(&mut tree, index, size).unwrap();
         check_inclusion(&leaf, index, size, &path, &root_hash).unwrap();

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 pub const WRITE_CHUNK_BYTES: usize = 256 << 10;
 
 /// A write that takes longer than this either kept the disk busy or had to wait for it.
-const PAUSE_THRESHOLD: Duration = Duration::from_micros(200);
-const PAUSE_MAX: Duration = Duration::from_millis(20);
+const SLOW_WRITE_THRESHOLD: Duration = Duration::from_micros(200);
+const WRITE_PAUSE_MAX: Duration = Duration::from_millis(20);
 
 /// The nice value of background threads, which gives them about a tenth of a fully contended CPU.
 const BACKGROUND_NICE_VALUE: i32 = 10;
@@ -17,12 +17,12 @@ const BACKGROUND_NICE_VALUE: i32 = 10;
 /// Performs a write, then pauses for as long as it took, to leave the disk to other threads. Write throughput
 /// is often capped per time interval, and a thread that exhausts the quota stalls all others until the next
 /// interval.
-pub fn write_with_pauses<T>(write: impl FnOnce() -> T) -> T {
+pub fn write_throttled<T>(write: impl FnOnce() -> T) -> T {
     let started = Instant::now();
     let written = write();
     let elapsed = started.elapsed();
-    if elapsed > PAUSE_THRESHOLD {
-        std::thread::sleep(elapsed.min(PAUSE_MAX));
+    if elapsed > SLOW_WRITE_THRESHOLD {
+        std::thread::sleep(elapsed.min(WRITE_PAUSE_MAX));
     }
     written
 }

@@ -55,7 +55,7 @@ pub const SLOT_BYTES: usize = BLOCK_BYTES;
 pub const HEADER_BYTES_MAX: usize = 65_536;
 
 /// The file that holds the page slots.
-const PAGES_NAME: &str = "pages";
+const PAGES_FILE_NAME: &str = "pages";
 
 /// The temporary name of a manifest while it is being written.
 const TEMP_MANIFEST_NAME: &str = "MANIFEST.new";
@@ -159,25 +159,25 @@ impl PageStore {
         directory: &Path,
         must_exist: bool,
     ) -> Result<Arc<dyn File>, CheckpointError> {
-        let path = directory.join(PAGES_NAME);
+        let path = directory.join(PAGES_FILE_NAME);
         let opened = match disk.open(&path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound && must_exist => {
-                return Err(CheckpointError::Missing { file: PAGES_NAME.to_owned() });
+                return Err(CheckpointError::Missing { file: PAGES_FILE_NAME.to_owned() });
             }
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => disk.create(&path),
             opened => opened,
         };
-        opened.map_err(CheckpointError::map_disk_error(PAGES_NAME, "opening"))
+        opened.map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "opening"))
     }
 
     /// Returns the checkpoint that was last opened or written. Any thread can read it for as long as it holds
     /// it.
     pub fn current(&mut self) -> Arc<Generation> {
-        self.hold_current()
+        self.pin_current_generation()
     }
 
     /// Like [`Self::current`], through a shared reference.
-    pub fn hold_current(&self) -> Arc<Generation> {
+    pub fn pin_current_generation(&self) -> Arc<Generation> {
         let mut readers = self.readers.lock().unwrap_or_else(PoisonError::into_inner);
         readers.retain(|reader| reader.strong_count() > 0);
         readers.push(Arc::downgrade(&self.current));

@@ -3,10 +3,10 @@
 //! Two passes of a radix sort order the entries by their first 22 bits. Few entries share those, unless they have
 //! the same key, and a comparison sort finishes the groups that do.
 
-const DIGIT_BITS: u32 = 11;
-const RADIX: usize = 1 << DIGIT_BITS;
+const RADIX_DIGIT_BITS: u32 = 11;
+const RADIX: usize = 1 << RADIX_DIGIT_BITS;
 /// The number of lower bits that the radix sort ignores.
-const IGNORED_BITS: u32 = u64::BITS - 2 * DIGIT_BITS;
+const UNSORTED_LOW_BITS: u32 = u64::BITS - 2 * RADIX_DIGIT_BITS;
 
 /// Sorts any values in ascending order, and is fastest if their upper bits are uniformly distributed.
 pub fn sort_hashes(values: &mut [u64]) {
@@ -14,12 +14,13 @@ pub fn sort_hashes(values: &mut [u64]) {
         return values.sort_unstable();
     }
     let mut scratch = vec![0; values.len()];
-    distribute_by_digit(values, &mut scratch, IGNORED_BITS);
-    distribute_by_digit(&scratch, values, IGNORED_BITS + DIGIT_BITS);
+    distribute_by_digit(values, &mut scratch, UNSORTED_LOW_BITS);
+    distribute_by_digit(&scratch, values, UNSORTED_LOW_BITS + RADIX_DIGIT_BITS);
     let mut next = 1;
     while next < values.len() {
         if values[next - 1] > values[next] {
-            let is_in_group = |value: &&u64| **value >> IGNORED_BITS == values[next] >> IGNORED_BITS;
+            let is_in_group =
+                |value: &&u64| **value >> UNSORTED_LOW_BITS == values[next] >> UNSORTED_LOW_BITS;
             let start = next - values[..next].iter().rev().take_while(is_in_group).count();
             next += values[next..].iter().take_while(is_in_group).count();
             values[start..next].sort_unstable();
@@ -30,7 +31,7 @@ pub fn sort_hashes(values: &mut [u64]) {
 
 /// Copies the values in the order of one digit, keeping the order of those with equal digits.
 fn distribute_by_digit(source: &[u64], target: &mut [u64], shift: u32) {
-    let digit = |value: &u64| usize::try_from(value >> shift & ((1 << DIGIT_BITS) - 1)).unwrap_or(0);
+    let digit = |value: &u64| usize::try_from(value >> shift & ((1 << RADIX_DIGIT_BITS) - 1)).unwrap_or(0);
     let mut positions = vec![0_usize; RADIX];
     for value in source {
         positions[digit(value)] += 1;

@@ -10,7 +10,7 @@
 //! Two mechanisms avoid disk reads: the ranges of each run's ids, which rule out time-ordered ids with a few
 //! comparisons, and a lazily loaded filter of 12 bits per key that costs one cache line per probe. Eight runs
 //! awaiting a merge also share a common filter if their ids overlap. Only the newest runs keep their filters in
-//! memory, up to [`FILTER_BYTES_MAX`]. In an older run, each id within its ranges costs one block read.
+//! memory, up to [`BLOOM_FILTER_BYTES_MAX`]. In an older run, each id within its ranges costs one block read.
 //!
 //! **Invariants.** A run is derived from the segments in its name and can be rebuilt from them at any time. A
 //! run within the range of a longer one is left over from a merge. The key hash never changes.
@@ -29,8 +29,8 @@ mod spans;
 mod tests;
 
 pub(crate) use key::{IndexKey, KeyKind};
-pub(crate) use merge::{merge, next_merge_group, share_filter};
-pub(crate) use ranges::{IdRange, RangeFilter, RangeFilters};
+pub(crate) use merge::{build_shared_filter, merge, next_merge_group};
+pub(crate) use ranges::{IdRange, IdRangeFilter, IdRangeFilterCache};
 pub(crate) use run::{JournalIndexRun, parse_run_name, run_name};
 pub(crate) use segment_entries::SegmentEntries;
 
@@ -41,7 +41,7 @@ use spans::IdSpans;
 use std::sync::Arc;
 
 /// The memory for the filters of one journal: enough for 350 million ids.
-const FILTER_BYTES_MAX: u64 = 512 << 20;
+const BLOOM_FILTER_BYTES_MAX: u64 = 512 << 20;
 
 /// Searches every run, newest first, for records that may contain one of the ids in the given role. The
 /// callback receives the id's index in `ids` and a candidate record. An id may have several candidates, but
@@ -53,7 +53,7 @@ pub(crate) fn for_each_candidate(
     below: RecordNumber,
     on_candidate: impl FnMut(usize, RecordNumber),
 ) -> Result<(), JournalError> {
-    candidates_within(FILTER_BYTES_MAX, runs, kind, ids, below, on_candidate)
+    candidates_with_filter_budget(BLOOM_FILTER_BYTES_MAX, runs, kind, ids, below, on_candidate)
 }
 
 /// Returns the ranges of ascending ids that may contain one of `ids`, each with that id's index, grouped by range.
@@ -75,7 +75,7 @@ pub(crate) fn candidate_ranges<'a>(
     candidates
 }
 
-fn candidates_within(
+fn candidates_with_filter_budget(
     filter_bytes_max: u64,
     runs: &[Arc<JournalIndexRun>],
     kind: KeyKind,

@@ -35,9 +35,12 @@ pub use query::{QueryTransfers, SealedRecords};
 pub use sums::PastBalances;
 
 use crate::disk::Disk;
-use crate::index::{JournalIndexRun, RangeFilters, SegmentEntries, merge, next_merge_group, share_filter};
+use crate::index::{
+    IdRangeFilterCache, JournalIndexRun, SegmentEntries, build_shared_filter, merge, next_merge_group,
+};
 use crate::segment::{
-    BLOCK_RECORDS, Segment, SegmentHash, ZoneMap, encode_and_visit, first_record, u32_to_usize, usize_to_u32,
+    RECORDS_PER_BLOCK, Segment, SegmentHash, ZoneMap, encode_and_visit, first_record, u32_to_usize,
+    usize_to_u32,
 };
 use fen_book::{
     AccountFilter, AccountId, AccountSlot, CHUNK_RECORDS, Chunk, QueryFilter, RecordNumber, Timestamp,
@@ -91,7 +94,7 @@ pub struct Journal {
     /// Index corruption that was repaired and has not been reported yet.
     repaired: Mutex<Vec<JournalError>>,
     uses_id_ranges: AtomicBool,
-    range_filters: Mutex<RangeFilters>,
+    range_filters: Mutex<IdRangeFilterCache>,
 }
 
 fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -335,16 +338,18 @@ impl Journal {
     ///
     /// A corrupt run is rebuilt instead of merged.
     pub fn merge_once(&self, settled: u32) -> Result<bool, JournalError> {
-        match self.merge_due(settled) {
+        match self.merge_runs_if_due(settled) {
             Err(error) if error.is_corruption() && self.repair_index()? > 0 => Ok(true),
             outcome => outcome,
         }
     }
 
-    fn merge_due(&self, settled: u32) -> Result<bool, JournalError> {
+    fn merge_runs_if_due(&self, settled: u32) -> Result<bool, JournalError> {
         let _guard = lock_ignoring_poison(&self.merging);
         let view = self.sealed_snapshot();
-        let Some(runs) = next_merge_group(&view.runs, settled) else { return share_filter(&view.runs) };
+        let Some(runs) = next_merge_group(&view.runs, settled) else {
+            return build_shared_filter(&view.runs);
+        };
         let (Some(first), Some(last)) = (runs.first(), runs.last()) else { return Ok(false) };
         let segments = *first.segment_range().start()..=*last.segment_range().end();
         let merged = self.files.write_run(&segments, |write| merge(runs, write))?;
@@ -393,7 +398,7 @@ impl Journal {
     }
 
     /// Returns the index corruption that was repaired since the last call.
-    pub fn take_repaired(&self) -> Vec<JournalError> {
+    pub fn take_repaired_errors(&self) -> Vec<JournalError> {
         std::mem::take(&mut *lock_ignoring_poison(&self.repaired))
     }
 
@@ -424,9 +429,9 @@ impl Journal {
     fn entries_of_segment(&self, view: &SealedSnapshot, number: u32) -> Result<SegmentEntries, JournalError> {
         let segment = self.segment_in_snapshot(view, number)?;
         let mut entries = SegmentEntries::for_segment(number);
-        for first in (0..usize_to_u32(CHUNK_RECORDS)).step_by(BLOCK_RECORDS) {
-            let block = segment.read_block(first / usize_to_u32(BLOCK_RECORDS))?;
-            for (position, row) in (first..).zip(0..BLOCK_RECORDS) {
+        for first in (0..usize_to_u32(CHUNK_RECORDS)).step_by(RECORDS_PER_BLOCK) {
+            let block = segment.read_block(first / usize_to_u32(RECORDS_PER_BLOCK))?;
+            for (position, row) in (first..).zip(0..RECORDS_PER_BLOCK) {
                 entries.add_record_keys(position, block.id(row), block.resolved_pending_id(row));
             }
         }
@@ -470,21 +475,21 @@ impl Journal {
 
     /// Returns the number of the first sealed record with a timestamp of at least `timestamp`, or of the
     /// first unsealed record if there is none. Reads one block.
-    pub fn number_at_timestamp(&self, timestamp: Timestamp) -> Result<RecordNumber, JournalError> {
-        self.search_timestamp(timestamp).map_err(|(error, _)| error)
+    pub fn record_number_at_timestamp(&self, timestamp: Timestamp) -> Result<RecordNumber, JournalError> {
+        self.search_by_timestamp(timestamp).map_err(|(error, _)| error)
     }
 
-    /// Like [`Journal::number_at_timestamp`], but returns an empty range at that number. If the section
+    /// Like [`Journal::record_number_at_timestamp`], but returns an empty range at that number. If the section
     /// needed for the search is corrupt, returns that section's range, so a read from its start or up to its
     /// end reports the corruption and misses nothing else.
-    pub fn numbers_at_timestamp(&self, timestamp: Timestamp) -> Range<RecordNumber> {
-        match self.search_timestamp(timestamp) {
+    pub fn record_range_at_timestamp(&self, timestamp: Timestamp) -> Range<RecordNumber> {
+        match self.search_by_timestamp(timestamp) {
             Ok(number) => number..number,
             Err((_, unreadable)) => unreadable,
         }
     }
 
-    fn search_timestamp(
+    fn search_by_timestamp(
         &self,
         timestamp: Timestamp,
     ) -> Result<RecordNumber, (JournalError, Range<RecordNumber>)> {
@@ -512,8 +517,8 @@ impl Journal {
         })?;
         let record = |position: u32| RecordNumber::new(first_record(number).get() + u64::from(position));
         segment.position_at_timestamp(timestamp).map(record).map_err(|error| {
-            let first = segment.block_at_timestamp(timestamp) * usize_to_u32(BLOCK_RECORDS);
-            (error, record(first)..record(first + usize_to_u32(BLOCK_RECORDS)))
+            let first = segment.block_at_timestamp(timestamp) * usize_to_u32(RECORDS_PER_BLOCK);
+            (error, record(first)..record(first + usize_to_u32(RECORDS_PER_BLOCK)))
         })
     }
 
@@ -521,11 +526,11 @@ impl Journal {
     /// limit. Pass the number of the tail's first record, so that no transfer is returned twice while a chunk
     /// is being sealed.
     pub fn query_transfers(&self, filter: &QueryFilter, below: RecordNumber) -> QueryTransfers<'_> {
-        self.query_transfers_among(filter, RecordNumber::ZERO..below)
+        self.query_transfers_in_range(filter, RecordNumber::ZERO..below)
     }
 
     /// Like [`Journal::query_transfers`], limited to a range of records.
-    pub fn query_transfers_among(
+    pub fn query_transfers_in_range(
         &self,
         filter: &QueryFilter,
         numbers: Range<RecordNumber>,

@@ -189,14 +189,14 @@ impl EntryHeader {
 /// # Panics
 /// Panics if `entries` is empty or has a gap.
 pub fn encode(owner: LogOwner, entries: &[ArchivedLogEntry<'_>]) -> (LogRange, Vec<u8>) {
-    encode_after(owner, None, entries)
+    encode_with_previous_digest(owner, None, entries)
 }
 
 /// Like [`encode`], and links the file to the entry before it by that entry's digest.
 ///
 /// # Panics
 /// If `entries` is empty or not contiguous.
-pub fn encode_after(
+pub fn encode_with_previous_digest(
     owner: LogOwner,
     previous: Option<NonZeroU64>,
     entries: &[ArchivedLogEntry<'_>],
@@ -275,7 +275,7 @@ pub fn decode<'a>(
     Ok((header.log_range(), entries))
 }
 
-/// The digest that [`encode_after`] recorded; `None` if the file has no link, as in releases up to 0.3.0.
+/// The digest that [`encode_with_previous_digest`] recorded; `None` if the file has no link, as in releases up to 0.3.0.
 ///
 /// # Errors
 /// The header is corrupt.
@@ -397,11 +397,11 @@ pub fn read_summary(disk: &dyn Disk, path: &Path, owner: LogOwner) -> Result<Log
 /// Returns the directory for a range. Ranges are grouped by their first index so that no directory grows
 /// without bound.
 pub fn range_directory(first: u64) -> PathBuf {
-    PathBuf::from(format!("{:012}", first >> DIRECTORY_BITS))
+    PathBuf::from(format!("{:012}", first >> INDEXES_PER_DIRECTORY_LOG2))
 }
 
 /// The base-2 logarithm of the number of starting indexes per directory.
-const DIRECTORY_BITS: u32 = 16;
+const INDEXES_PER_DIRECTORY_LOG2: u32 = 16;
 
 #[cfg(test)]
 mod tests {
@@ -458,11 +458,11 @@ mod tests {
     }
 
     #[test]
-    fn a_link_changes_neither_the_format_version_nor_the_entries() {
+    fn previous_digest_changes_neither_format_version_nor_entries() {
         let bodies = sample_bodies();
         let (entries, link) = (sample_entries(&bodies), NonZeroU64::new(77));
         let ((_, plain), (_, linked)) =
-            (encode(SAMPLE_OWNER, &entries), encode_after(SAMPLE_OWNER, link, &entries));
+            (encode(SAMPLE_OWNER, &entries), encode_with_previous_digest(SAMPLE_OWNER, link, &entries));
         assert_eq!(read_previous_digest(SAMPLE_OWNER, &plain, "file").unwrap(), None);
         assert_eq!(read_previous_digest(SAMPLE_OWNER, &linked, "file").unwrap(), link);
         assert_eq!(plain[..12], linked[..12]);
@@ -522,7 +522,7 @@ mod tests {
     /// Whichever call fails while a file is written, the file is either complete or absent, and the write can
     /// be retried.
     #[test]
-    fn put_is_atomic() {
+    fn archive_file_write_is_atomic() {
         let bodies = sample_bodies();
         let (range, bytes) = encode(SAMPLE_OWNER, &sample_entries(&bodies));
         for after in 0..8 {

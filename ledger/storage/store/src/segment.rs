@@ -40,7 +40,7 @@ mod zone;
 pub use accounts::{BlockSet, SegmentAccount};
 pub use encode::encode;
 pub use error::{FileSection, JournalError};
-pub use sums::{CodeFlow, TransferTotal};
+pub use sums::{CodeTurnover, TransferTotal};
 pub use zone::{FieldSpans, ValueSpan, ZoneMap};
 
 pub(crate) use accounts::AccountPage;
@@ -50,13 +50,13 @@ pub(crate) use bits::{
 pub(crate) use block::{BlockExtent, RecordBlock, field};
 pub(crate) use columns::{SectionColumns, encode_columns};
 pub(crate) use encode::encode_and_visit;
-pub(crate) use layout::GROUP_ROWS;
+pub(crate) use layout::ROWS_PER_GROUP;
 pub(crate) use reader::SegmentReader;
 pub(crate) use section::{SectionBody, SectionReadContext, seal};
 pub(crate) use zone::timestamps_overlap;
 
 use crate::disk::File;
-use accounts::{OpeningPage, page_and_row};
+use accounts::{OpeningBalancePage, page_and_row};
 use data_encoding::HEXLOWER;
 use directory::SegmentDirectory;
 use fen_book::{AccountId, AccountSlot, Balances, CHUNK_RECORDS, RecordNumber, Timestamp, Transfer};
@@ -65,18 +65,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The number of records in a block.
-pub const BLOCK_RECORDS: usize = 256;
+pub const RECORDS_PER_BLOCK: usize = 256;
 /// The number of blocks in a segment.
-pub const BLOCKS_PER_SEGMENT: usize = CHUNK_RECORDS / BLOCK_RECORDS;
+pub const BLOCKS_PER_SEGMENT: usize = CHUNK_RECORDS / RECORDS_PER_BLOCK;
 /// The format version that this release writes and reads.
 pub const FORMAT_VERSION: u32 = 2;
 
 const MAGIC: [u8; 8] = *b"FEN-SEGM";
 const HEADER_BYTES: u32 = 16;
 /// The number of accounts in a page.
-const PAGE_ACCOUNTS: usize = 256;
+const ACCOUNTS_PER_PAGE: usize = 256;
 /// The maximum number of accounts in a segment: each record references at most two.
-const ACCOUNTS_MAX: usize = 2 * CHUNK_RECORDS;
+const ACCOUNTS_PER_SEGMENT_MAX: usize = 2 * CHUNK_RECORDS;
 
 /// The SHA-256 of all bytes of a segment's file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -184,26 +184,31 @@ impl Segment {
         self.directory.accounts
     }
 
-    fn section_file(&self) -> SectionReadContext<'_> {
+    fn section_read_context(&self) -> SectionReadContext<'_> {
         SectionReadContext { file: &*self.file, path: &self.path, number: self.number }
     }
 
     /// Returns the error for a file whose number does not match its name.
     pub(crate) fn misnamed_error(&self) -> JournalError {
-        self.section_file().corruption_error(FileSection::Frame, 0, "its number does not match its file name")
+        self.section_read_context().corruption_error(
+            FileSection::Frame,
+            0,
+            "its number does not match its file name",
+        )
     }
 
     fn missing_part_error(&self, part: FileSection) -> JournalError {
-        self.section_file().corruption_error(part, 0, "it is referenced but does not exist")
+        self.section_read_context().corruption_error(part, 0, "it is referenced but does not exist")
     }
 
     /// Reads the entire file and verifies it against the hash in its name.
     pub fn verify(&self, hash: &SegmentHash) -> Result<(), JournalError> {
-        const STEP_BYTES: usize = 1 << 20;
+        const VERIFY_READ_BYTES: usize = 1 << 20;
         let mut digest = Sha256::new();
         let mut offset = 0;
         while offset < self.size {
-            let step = usize::try_from(self.size - offset).unwrap_or(STEP_BYTES).min(STEP_BYTES);
+            let step =
+                usize::try_from(self.size - offset).unwrap_or(VERIFY_READ_BYTES).min(VERIFY_READ_BYTES);
             let mut bytes = vec![0; step];
             self.file
                 .read_at(&mut bytes, offset)
@@ -228,7 +233,7 @@ impl Segment {
         if actual == *expected {
             return Ok(());
         }
-        Err(self.section_file().corruption_error(
+        Err(self.section_read_context().corruption_error(
             FileSection::WholeFile,
             0,
             "its SHA-256 does not match its file name",
@@ -265,21 +270,30 @@ impl Segment {
         page: &AccountPage,
         row: usize,
     ) -> Result<SegmentAccount, JournalError> {
-        let part = FileSection::OpeningPage(number);
-        let range = self.directory.opening_page(number).ok_or_else(|| self.missing_part_error(part))?;
-        let opening_page =
-            OpeningPage::read(&self.section_file(), number, self.directory.page_rows(number), &range)?;
-        let (opening, distance, blocks) = opening_page.decode_row(row);
+        let part = FileSection::OpeningBalancePage(number);
+        let range =
+            self.directory.opening_balance_page(number).ok_or_else(|| self.missing_part_error(part))?;
+        let opening_balance_page = OpeningBalancePage::read(
+            &self.section_read_context(),
+            number,
+            self.directory.page_rows(number),
+            &range,
+        )?;
+        let (opening, distance, blocks) = opening_balance_page.decode_row(row);
         let previous = if distance == 0 {
             None
         } else {
             let older = u32::try_from(distance).ok().and_then(|distance| self.number.checked_sub(distance));
             let error = || {
-                self.section_file().corruption_error(part, range.start, "it points before the first segment")
+                self.section_read_context().corruption_error(
+                    part,
+                    range.start,
+                    "it points before the first segment",
+                )
             };
             Some(older.ok_or_else(error)?)
         };
-        let reference = number * usize_to_u32(PAGE_ACCOUNTS) + usize_to_u32(row);
+        let reference = number * usize_to_u32(ACCOUNTS_PER_PAGE) + usize_to_u32(row);
         Ok(SegmentAccount { id: page.id(row), slot: page.slot(row), reference, opening, previous, blocks })
     }
 
@@ -292,12 +306,13 @@ impl Segment {
             let page = self.account_page(number)?;
             let range = self
                 .directory
-                .opening_page(number)
-                .ok_or_else(|| self.missing_part_error(FileSection::OpeningPage(number)))?;
+                .opening_balance_page(number)
+                .ok_or_else(|| self.missing_part_error(FileSection::OpeningBalancePage(number)))?;
             let rows = self.directory.page_rows(number);
-            let opening_page = OpeningPage::read(&self.section_file(), number, rows, &range)?;
+            let opening_balance_page =
+                OpeningBalancePage::read(&self.section_read_context(), number, rows, &range)?;
             for row in 0..rows {
-                each(page.slot(row), opening_page.opening_balances(row));
+                each(page.slot(row), opening_balance_page.opening_balances(row));
             }
         }
         Ok(())
@@ -318,8 +333,9 @@ impl Segment {
     pub fn entry_positions(&self, account: &SegmentAccount) -> Result<Vec<u32>, JournalError> {
         let mut positions = Vec::new();
         for number in account.blocks.iter() {
-            let (_, rows) = self.account_rows_reusing(u32::from(number), account.reference, None)?;
-            let first = u32::from(number) * usize_to_u32(BLOCK_RECORDS);
+            let (_, rows) =
+                self.read_account_rows_reusing_buffer(u32::from(number), account.reference, None)?;
+            let first = u32::from(number) * usize_to_u32(RECORDS_PER_BLOCK);
             positions.extend(rows.into_iter().map(|row| first + usize_to_u32(row)));
         }
         Ok(positions)
@@ -329,12 +345,14 @@ impl Segment {
     /// is none.
     pub fn position_at_timestamp(&self, timestamp: Timestamp) -> Result<u32, JournalError> {
         let number = self.block_at_timestamp(timestamp);
-        let first = number * usize_to_u32(BLOCK_RECORDS);
+        let first = number * usize_to_u32(RECORDS_PER_BLOCK);
         if u32_to_usize(number) == BLOCKS_PER_SEGMENT {
             return Ok(first);
         }
         let block = self.read_block(number)?;
-        let row = (0..BLOCK_RECORDS).find(|row| block.timestamp(*row) >= timestamp).unwrap_or(BLOCK_RECORDS);
+        let row = (0..RECORDS_PER_BLOCK)
+            .find(|row| block.timestamp(*row) >= timestamp)
+            .unwrap_or(RECORDS_PER_BLOCK);
         Ok(first + usize_to_u32(row))
     }
 
@@ -349,26 +367,31 @@ impl Segment {
     }
 
     pub(crate) fn read_block(&self, number: u32) -> Result<RecordBlock, JournalError> {
-        self.block_reusing(number, None)
+        self.read_block_reusing_buffer(number, None)
     }
 
     /// Like [`Segment::read_block`], but reuses the memory of a block that is no longer needed.
-    pub(crate) fn block_reusing(
+    pub(crate) fn read_block_reusing_buffer(
         &self,
         number: u32,
         recycled: Option<RecordBlock>,
     ) -> Result<RecordBlock, JournalError> {
-        RecordBlock::read(&self.section_file(), &self.block_extent(number)?, recycled)
+        RecordBlock::read(&self.section_read_context(), &self.block_extent(number)?, recycled)
     }
 
-    /// Like [`Segment::block_reusing`], but reads only one account's rows and returns their indexes.
-    pub(crate) fn account_rows_reusing(
+    /// Like [`Segment::read_block_reusing_buffer`], but reads only one account's rows and returns their indexes.
+    pub(crate) fn read_account_rows_reusing_buffer(
         &self,
         number: u32,
         reference: u32,
         recycled: Option<RecordBlock>,
     ) -> Result<(RecordBlock, Vec<usize>), JournalError> {
-        RecordBlock::read_rows_of(&self.section_file(), &self.block_extent(number)?, reference, recycled)
+        RecordBlock::read_rows_of(
+            &self.section_read_context(),
+            &self.block_extent(number)?,
+            reference,
+            recycled,
+        )
     }
 
     fn block_extent(&self, number: u32) -> Result<BlockExtent, JournalError> {
@@ -378,7 +401,7 @@ impl Segment {
     fn account_page(&self, number: u32) -> Result<AccountPage, JournalError> {
         let part = FileSection::AccountPage(number);
         let range = self.directory.account_page(number).ok_or_else(|| self.missing_part_error(part))?;
-        AccountPage::read(&self.section_file(), number, self.directory.page_rows(number), &range)
+        AccountPage::read(&self.section_read_context(), number, self.directory.page_rows(number), &range)
     }
 
     /// Resolves a reference to an account id. The reference just past the dictionary means "no account".
@@ -387,15 +410,15 @@ impl Segment {
             return Ok(AccountId::ZERO);
         }
         let (number, row) = page_and_row(reference);
-        self.check_reference(reference)?;
+        self.check_account_reference(reference)?;
         Ok(self.account_page(number)?.id(row))
     }
 
-    fn check_reference(&self, reference: u32) -> Result<(), JournalError> {
+    fn check_account_reference(&self, reference: u32) -> Result<(), JournalError> {
         if reference < self.directory.accounts {
             return Ok(());
         }
-        Err(self.section_file().corruption_error(
+        Err(self.section_read_context().corruption_error(
             FileSection::WholeFile,
             0,
             "a record refers to an account that is not in the dictionary",
@@ -412,7 +435,7 @@ pub(crate) fn parse_segment_number(bytes: &[u8]) -> Option<u32> {
 /// Returns the block and row of a position.
 pub(crate) fn block_and_row(position: u32) -> (u32, usize) {
     let position = u32_to_usize(position);
-    (usize_to_u32(position / BLOCK_RECORDS), position % BLOCK_RECORDS)
+    (usize_to_u32(position / RECORDS_PER_BLOCK), position % RECORDS_PER_BLOCK)
 }
 
 /// Returns the number of a segment's first record.

@@ -20,7 +20,7 @@
 //!   none.
 //! - After a failed write or sync, every further call fails, because the disk's contents are unknown.
 //!
-//! Limits: bodies of up to [`BODY_BYTES_MAX`], persistent blobs of up to [`KEEP_BYTES_MAX`], and segments
+//! Limits: bodies of up to [`BODY_BYTES_MAX`], persistent blobs of up to [`CONTROL_BLOB_BYTES_MAX`], and segments
 //! below 1 GiB.
 //!
 //! Not included, by design: threads and queues (the caller batches whatever is queued between two commits),
@@ -55,7 +55,7 @@ use fen_book::Timestamp;
 pub const BODY_BYTES_MAX: usize = (1 << 20) + (1 << 16);
 
 /// Maximum size of a [`WalControl::Keep`] blob, which is rewritten into every new segment.
-pub const KEEP_BYTES_MAX: usize = 4096;
+pub const CONTROL_BLOB_BYTES_MAX: usize = 4096;
 
 macro_rules! number {
     ($(#[$doc:meta])* $name:ident($inner:ty)) => {
@@ -132,7 +132,7 @@ pub enum WalControl<'a> {
         group: GroupId,
         /// The name of the blob within the group.
         name: u16,
-        /// At most [`KEEP_BYTES_MAX`] bytes.
+        /// At most [`CONTROL_BLOB_BYTES_MAX`] bytes.
         body: &'a [u8],
     },
     /// Discards the group's entries from `from` on. Other entries will replace them.

@@ -12,7 +12,7 @@ impl Model {
             return Outcome { timestamp: clock, status };
         }
         if let Some(existing) = self.current_account(request.id) {
-            return existing::compare_account(request, &existing, clock);
+            return existing::compare_with_existing_account(request, &existing, clock);
         }
         match self.validate_new_account(request, clock) {
             Ok(account) => {

@@ -58,11 +58,11 @@ pub(crate) trait BatchEvent: Copy {
     type Status: ModelStatus;
 
     /// The number of timestamps that the event takes.
-    const TIMESTAMPS: u64 = 1;
+    const TIMESTAMPS_PER_EVENT: u64 = 1;
 
     fn is_linked(&self) -> bool;
     fn is_imported(&self) -> bool;
-    fn own_timestamp(&self) -> Timestamp;
+    fn supplied_timestamp(&self) -> Timestamp;
     /// Applies the event, or rejects it without changing anything. `timestamp` is the event's timestamp on
     /// the ledger's clock.
     fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<Self::Status>;
@@ -81,7 +81,7 @@ impl BatchEvent for Account {
     fn is_imported(&self) -> bool {
         self.flags.contains(AccountFlags::IMPORTED)
     }
-    fn own_timestamp(&self) -> Timestamp {
+    fn supplied_timestamp(&self) -> Timestamp {
         self.timestamp
     }
     fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<CreateAccountStatus> {
@@ -99,7 +99,7 @@ impl BatchEvent for Transfer {
     fn is_imported(&self) -> bool {
         self.flags.contains(TransferFlags::IMPORTED)
     }
-    fn own_timestamp(&self) -> Timestamp {
+    fn supplied_timestamp(&self) -> Timestamp {
         self.timestamp
     }
     fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<CreateTransferStatus> {
@@ -108,7 +108,7 @@ impl BatchEvent for Transfer {
     fn consume_id_on_rejection(&self, model: &mut Model, rejection: CreateTransferStatus) {
         let is_leg = is_clearing(self.debit_account_id);
         if is_transient(rejection) || (is_leg && rejection.comes_after_the_id()) {
-            model.burned.insert(self.id);
+            model.consumed_ids.insert(self.id);
         }
     }
     fn record_chain(model: &mut Model, chain: &[Transfer]) {
@@ -120,7 +120,7 @@ impl BatchEvent for AccountOpening {
     type Status = OpeningStatus;
 
     /// One for the account and one for the transfer of its opening balance.
-    const TIMESTAMPS: u64 = 2;
+    const TIMESTAMPS_PER_EVENT: u64 = 2;
 
     fn is_linked(&self) -> bool {
         self.account.is_linked()
@@ -128,7 +128,7 @@ impl BatchEvent for AccountOpening {
     fn is_imported(&self) -> bool {
         self.account.is_imported()
     }
-    fn own_timestamp(&self) -> Timestamp {
+    fn supplied_timestamp(&self) -> Timestamp {
         self.account.timestamp
     }
     fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<OpeningStatus> {
@@ -136,7 +136,7 @@ impl BatchEvent for AccountOpening {
     }
     fn consume_id_on_rejection(&self, model: &mut Model, rejection: OpeningStatus) {
         if rejection.transfer.is_some_and(is_transient) {
-            model.burned.insert(self.transfer_id);
+            model.consumed_ids.insert(self.transfer_id);
         }
     }
 }
@@ -165,7 +165,7 @@ pub(crate) fn run<E: BatchEvent>(
     let mut outcomes = Vec::new();
     let mut first = 0;
     while first < events.len() {
-        let last = end_of_chain(events, first);
+        let last = linked_chain_end_index(events, first);
         run_chain(model, events, first, last, timestamp, &mut outcomes);
         first = last + 1;
     }
@@ -173,7 +173,7 @@ pub(crate) fn run<E: BatchEvent>(
 }
 
 /// Returns the end of a chain, which extends through the linked events and includes the first unlinked one.
-fn end_of_chain<E: BatchEvent>(events: &[E], first: usize) -> usize {
+fn linked_chain_end_index<E: BatchEvent>(events: &[E], first: usize) -> usize {
     let mut last = first;
     while events[last].is_linked() && last + 1 < events.len() {
         last += 1;
@@ -193,7 +193,7 @@ fn run_chain<E: BatchEvent>(
     let snapshot = (last > first).then(|| model.clone());
     let mut has_failed = false;
     for index in first..=last {
-        let clock = event_timestamp(events.len(), index, E::TIMESTAMPS, timestamp);
+        let clock = event_timestamp(events.len(), index, E::TIMESTAMPS_PER_EVENT, timestamp);
         let outcome = if events[index].is_linked() && index + 1 == events.len() {
             Outcome { timestamp: clock, status: E::Status::LINKED_EVENT_CHAIN_OPEN }
         } else if has_failed {
@@ -235,12 +235,12 @@ fn check_timestamp<E: BatchEvent>(
         return Some(E::Status::IMPORTED_EVENT_NOT_EXPECTED);
     }
     if !event.is_imported() {
-        return (!event.own_timestamp().is_zero()).then_some(E::Status::TIMESTAMP_MUST_BE_ZERO);
+        return (!event.supplied_timestamp().is_zero()).then_some(E::Status::TIMESTAMP_MUST_BE_ZERO);
     }
-    if !event.own_timestamp().is_in_range() {
+    if !event.supplied_timestamp().is_in_range() {
         return Some(E::Status::IMPORTED_EVENT_TIMESTAMP_OUT_OF_RANGE);
     }
-    if event.own_timestamp() >= timestamp {
+    if event.supplied_timestamp() >= timestamp {
         return Some(E::Status::IMPORTED_EVENT_TIMESTAMP_MUST_NOT_ADVANCE);
     }
     None

@@ -8,22 +8,26 @@ use fen_book::{
 };
 
 /// Each request takes as many timestamps as a chain can have members, whether or not it uses them.
-const TIMESTAMPS_PER_REQUEST: u64 = EVENTS_MAX as u64;
+const TIMESTAMPS_PER_CHAIN_END: u64 = EVENTS_MAX as u64;
 
 impl Model {
     /// Resolves chains. The timestamps of the last chain's members end no later than `timestamp`.
-    pub(crate) fn end_chains(&mut self, ends: &[ChainEnd], timestamp: Timestamp) -> Vec<ChainOutcome> {
+    pub(crate) fn resolve_pending_chains(
+        &mut self,
+        ends: &[ChainEnd],
+        timestamp: Timestamp,
+    ) -> Vec<ChainOutcome> {
         let mut outcomes = Vec::new();
         for (index, end) in ends.iter().enumerate() {
-            outcomes.push(self.end_chain(
+            outcomes.push(self.resolve_pending_chain(
                 end,
-                batch::event_timestamp(ends.len(), index, TIMESTAMPS_PER_REQUEST, timestamp),
+                batch::event_timestamp(ends.len(), index, TIMESTAMPS_PER_CHAIN_END, timestamp),
             ));
         }
         outcomes
     }
 
-    fn end_chain(&mut self, end: &ChainEnd, first: Timestamp) -> ChainOutcome {
+    fn resolve_pending_chain(&mut self, end: &ChainEnd, first: Timestamp) -> ChainOutcome {
         let without_members = |outcome| ChainOutcome { outcome, members: 0 };
         let rejected = |status| without_members(Outcome { timestamp: first, status });
         let is_post = end.flags == TransferFlags::POST_PENDING_TRANSFER;
@@ -35,15 +39,15 @@ impl Model {
             if existing.flags.without(TransferFlags::LINKED) != end.flags {
                 return rejected(Status::ExistsWithDifferentFlags);
             }
-            if !self.was_ended_by(end) {
+            if !self.was_resolved_by_request(end) {
                 return rejected(Status::ExistsWithDifferentPendingId);
             }
             return without_members(Outcome { timestamp: existing.timestamp, status: Status::Exists });
         }
-        if self.burned.contains(&end.id) {
+        if self.consumed_ids.contains(&end.id) {
             return rejected(Status::IdAlreadyFailed);
         }
-        let transfers = self.resolving_transfers(end);
+        let transfers = self.build_posts_or_voids(end);
         let last = Timestamp::new(first.get() + transfers.len() as u64 - 1);
         let outcomes = batch::run(self, &transfers, last);
         // For a failed chain, report the member that caused the failure. Otherwise report the first member.
@@ -51,7 +55,7 @@ impl Model {
         let outcome = *decisive.expect("a chain either succeeds or has a member that failed");
         if batch::is_transient(outcome.status) {
             // Whichever member was rejected, the failure was reported to the client under this id.
-            self.burned.insert(end.id);
+            self.consumed_ids.insert(end.id);
         }
         let is_done = outcome.status == Status::Created;
         let members =
@@ -60,12 +64,12 @@ impl Model {
     }
 
     /// Returns whether the request's pending transfer was resolved under one of the request's ids.
-    fn was_ended_by(&self, end: &ChainEnd) -> bool {
+    fn was_resolved_by_request(&self, end: &ChainEnd) -> bool {
         self.journal.iter().any(|entry| match entry {
             ModelEntry::Post { transfer, pending } | ModelEntry::Void { transfer, pending } => {
                 let number = transfer.id.get().checked_sub(end.id.get());
                 pending.id == end.pending_id
-                    && number.is_some_and(|number| number < u128::from(TIMESTAMPS_PER_REQUEST))
+                    && number.is_some_and(|number| number < u128::from(TIMESTAMPS_PER_CHAIN_END))
             }
             ModelEntry::Plain { .. } | ModelEntry::Pending { .. } | ModelEntry::Expiry { .. } => false,
         })
@@ -73,8 +77,8 @@ impl Model {
 
     /// Builds one linked post or void for each open member. If the pending transfer is not open, builds the
     /// single transfer that will be rejected.
-    fn resolving_transfers(&self, end: &ChainEnd) -> Vec<Transfer> {
-        let members = self.open_members(end.pending_id);
+    fn build_posts_or_voids(&self, end: &ChainEnd) -> Vec<Transfer> {
+        let members = self.open_pendings_in_chain(end.pending_id);
         let pending_ids = if members.is_empty() { vec![end.pending_id] } else { members };
         let count = pending_ids.len();
         let voids = end.flags == TransferFlags::VOID_PENDING_TRANSFER;
@@ -89,7 +93,7 @@ impl Model {
     }
 
     /// Returns the open pending transfers in the same chain as this open one, in chain order.
-    fn open_members(&self, id: TransferId) -> Vec<TransferId> {
+    fn open_pendings_in_chain(&self, id: TransferId) -> Vec<TransferId> {
         let single = vec![id];
         let chain = self.chains.iter().find(|chain| chain.contains(&id)).unwrap_or(&single);
         let is_open = |id: &&TransferId| {

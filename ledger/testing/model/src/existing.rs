@@ -6,7 +6,7 @@ use fen_book::{
 
 /// Compares a request with the account's current state, so an account that has since been closed has
 /// different flags.
-pub(crate) fn compare_account(
+pub(crate) fn compare_with_existing_account(
     request: &Account,
     existing: &Account,
     clock: Timestamp,
@@ -30,7 +30,7 @@ pub(crate) fn compare_account(
 
 /// Compares a request with the transfer as it was accepted. For a post or void, `pending` is the transfer
 /// that it resolved and from which empty fields were inherited.
-pub(crate) fn compare_transfer(
+pub(crate) fn compare_with_existing_transfer(
     request: &Transfer,
     existing: &Transfer,
     pending: Option<&Transfer>,

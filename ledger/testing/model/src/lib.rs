@@ -43,7 +43,7 @@ pub struct Model {
     /// The entries, in posting order.
     journal: Vec<ModelEntry>,
     /// The ids of transfers that were rejected for a transient reason. They stay rejected.
-    burned: BTreeSet<TransferId>,
+    consumed_ids: BTreeSet<TransferId>,
     /// The amount by which each account may exceed the bound set by its balance flag.
     limits: BTreeMap<AccountId, Amount>,
     /// Accounts whose limit was changed after they were opened.
@@ -65,7 +65,7 @@ impl Model {
     /// Executes one command from the log. The command uses one timestamp per record that it can create, and
     /// `timestamp` is the last of them. Pending transfers that are due before the first one expire first.
     pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp) -> Reply {
-        self.expire_due(timestamp_before_batch(timestamp, command.stamp_count()));
+        self.expire_timed_out_pendings(timestamp_before_batch(timestamp, command.stamp_count()));
         match command {
             Command::CreateAccounts(events) => Reply::Accounts(batch::run(self, events, timestamp)),
             Command::CreateTransfers(events) => Reply::Transfers(batch::run(self, events, timestamp)),
@@ -74,7 +74,7 @@ impl Model {
             }
             Command::OpenAccounts(events) => Reply::Openings(batch::run(self, events, timestamp)),
             Command::SetLimits(events) => Reply::Limits(self.set_limits(events, timestamp)),
-            Command::EndChains(events) => Reply::ChainEnds(self.end_chains(events, timestamp)),
+            Command::EndChains(events) => Reply::ChainEnds(self.resolve_pending_chains(events, timestamp)),
             Command::Loans(body) => Reply::Loans(self.execute_loan_command(body, timestamp)),
             Command::Agreements(_) => {
                 unreachable!("deposits are tested against `fen-deposits`, which has its own model")
@@ -96,7 +96,7 @@ impl Model {
     }
 
     /// Expires every open pending transfer that has timed out at `now`.
-    fn expire_due(&mut self, now: Timestamp) {
+    fn expire_timed_out_pendings(&mut self, now: Timestamp) {
         for pending in self.open_pendings() {
             if pending.expires_at().is_some_and(|end| end <= now) {
                 self.journal.push(ModelEntry::Expiry { pending: pending.transfer });

@@ -26,7 +26,7 @@ impl Model {
             return rejected(account_status(status));
         }
         if let Some(existing) = self.current_account(request.account.id) {
-            let outcome = existing::compare_account(&request.account, &existing, clock);
+            let outcome = existing::compare_with_existing_account(&request.account, &existing, clock);
             if outcome.status == Status::Exists
                 && self.behaviour >= Behaviour::FIFTH
                 && let Some(status) = self.limit_or_opening_balance_mismatch(request, clock)
@@ -79,7 +79,7 @@ impl Model {
     fn validate_opening(&self, request: &AccountOpening, clock: Timestamp) -> Result<Account, Status> {
         self.check_account_fields(&request.account)?;
         reject_if(
-            !request.limit.is_zero() && !is_limited(&request.account),
+            !request.limit.is_zero() && !has_balance_constraint(&request.account),
             Status::LimitNeedsALimitingFlag,
         )?;
         reject_if(
@@ -115,7 +115,7 @@ impl Model {
         reject_if(change.account_id.is_zero(), SetLimitStatus::IdMustNotBeZero)?;
         reject_if(change.account_id.is_max(), SetLimitStatus::IdMustNotBeIntMax)?;
         let account = self.current_account(change.account_id).ok_or(SetLimitStatus::AccountNotFound)?;
-        reject_if(!is_limited(&account), SetLimitStatus::LimitNeedsALimitingFlag)?;
+        reject_if(!has_balance_constraint(&account), SetLimitStatus::LimitNeedsALimitingFlag)?;
         let (used, covered) = if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
             (pending_plus_posted(account.debits_pending, account.debits_posted), account.credits_posted)
         } else {
@@ -148,7 +148,7 @@ fn opening_transfer(request: &AccountOpening, opened: &Account) -> Transfer {
 }
 
 /// Returns whether one side of an account must not exceed the other.
-fn is_limited(account: &Account) -> bool {
+fn has_balance_constraint(account: &Account) -> bool {
     account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
         || account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
 }

@@ -12,7 +12,7 @@ use fen_book::loan::product_status::ProductStatus as Status;
 use fen_book::{Account, AccountId, Code, Outcome, TIMESTAMP_MAX, Timestamp, TransferId};
 
 /// The upper 64 bits of every id reserved for the bank.
-const BANK_ID_HIGH_HALF: u128 = u64::MAX as u128;
+const RESERVED_ID_UPPER_BITS: u128 = u64::MAX as u128;
 
 impl Model {
     /// Executes a loan command that activates a product.
@@ -53,27 +53,27 @@ impl Model {
     }
 
     /// Returns whether an account is a product's control account.
-    pub(crate) fn is_control(&self, account: AccountId) -> bool {
+    pub(crate) fn is_control_account(&self, account: AccountId) -> bool {
         self.products.iter().any(|product| control_accounts(product).any(|id| id == account))
     }
 
     /// Returns whether clients may not post to an account. The exceptions are the settlement accounts of loan
     /// buyers (14), funders (16 to 23), and subsidy and compensation providers (24, 25), which accept
     /// immediately posted transfers.
-    pub(crate) fn is_closed_to_clients(&self, account: AccountId, is_pending: bool) -> bool {
+    pub(crate) fn rejects_client_postings(&self, account: AccountId, is_pending: bool) -> bool {
         let is_settlement_account = matches!(account.get() & 0xff, 14 | 16..=25);
-        self.is_control(account) && (is_pending || !is_settlement_account)
+        self.is_control_account(account) && (is_pending || !is_settlement_account)
     }
 }
 
 fn control_accounts(product: &Product) -> impl Iterator<Item = AccountId> {
     let product = product.id;
-    (0..ROLES as u128).map(move |role| AccountId::new(BANK_ID_HIGH_HALF << 64 | product << 8 | role))
+    (0..ROLES as u128).map(move |role| AccountId::new(RESERVED_ID_UPPER_BITS << 64 | product << 8 | role))
 }
 
 /// Returns whether a transfer id is a timestamp under the bank's upper half, which is the form used for the
 /// bank's own postings.
-pub(crate) fn is_bank_id(id: TransferId) -> bool {
-    let lowest = BANK_ID_HIGH_HALF << 64;
+pub(crate) fn is_bank_posting_id(id: TransferId) -> bool {
+    let lowest = RESERVED_ID_UPPER_BITS << 64;
     (lowest..=lowest + u128::from(TIMESTAMP_MAX.get())).contains(&id.get())
 }

@@ -2,7 +2,7 @@
 
 use crate::existing::{self, inherit_pending_fields};
 use crate::journal::{ModelEntry, PendingStatus, expiry_time};
-use crate::products::is_bank_id;
+use crate::products::is_bank_posting_id;
 use crate::{Model, reject_if};
 use fen_book::CreateTransferStatus as Status;
 use fen_book::clearing::is_clearing;
@@ -15,20 +15,20 @@ impl Model {
     /// Posts a transfer, reserves funds or resolves a reservation, or returns the reason for rejection.
     pub(crate) fn create_transfer(&mut self, request: &Transfer, clock: Timestamp) -> Outcome<Status> {
         let rejected = |status| Outcome { timestamp: clock, status };
-        if let Err(status) = well_formed(request) {
+        if let Err(status) = check_transfer_well_formed(request) {
             return rejected(status);
         }
         if let Some(existing) = self.find_transfer(request.id) {
             let pending = self.find_transfer(existing.pending_id);
-            return existing::compare_transfer(request, &existing, pending.as_ref(), clock);
+            return existing::compare_with_existing_transfer(request, &existing, pending.as_ref(), clock);
         }
-        if self.burned.contains(&request.id) {
+        if self.consumed_ids.contains(&request.id) {
             return rejected(Status::IdAlreadyFailed);
         }
-        let validated = if resolves_pending(request) {
-            self.validate_resolution(request, clock)
+        let validated = if is_post_or_void(request) {
+            self.validate_post_or_void(request, clock)
         } else {
-            self.validate_movement(request, clock)
+            self.validate_plain_or_pending(request, clock)
         };
         match validated {
             Ok(entry) => {
@@ -41,7 +41,7 @@ impl Model {
     }
 
     /// Validates a plain or pending transfer. Returns the entry to write, or the first violated rule.
-    fn validate_movement(&self, request: &Transfer, clock: Timestamp) -> Result<ModelEntry, Status> {
+    fn validate_plain_or_pending(&self, request: &Transfer, clock: Timestamp) -> Result<ModelEntry, Status> {
         reject_if(request.debit_account_id.is_zero(), Status::DebitAccountIdMustNotBeZero)?;
         reject_if(request.debit_account_id.is_max(), Status::DebitAccountIdMustNotBeIntMax)?;
         reject_if(request.credit_account_id.is_zero(), Status::CreditAccountIdMustNotBeZero)?;
@@ -61,19 +61,19 @@ impl Model {
             self.account_as_opened(request.credit_account_id).ok_or(Status::CreditAccountNotFound)?;
         reject_if(debit.ledger != credit.ledger, Status::AccountsMustHaveTheSameLedger)?;
         reject_if(request.ledger != debit.ledger, Status::TransferMustHaveTheSameLedgerAsAccounts)?;
-        reject_if(self.is_closed_to_clients(debit.id, pending), Status::DebitAccountIsAControlAccount)?;
-        reject_if(self.is_closed_to_clients(credit.id, pending), Status::CreditAccountIsAControlAccount)?;
+        reject_if(self.rejects_client_postings(debit.id, pending), Status::DebitAccountIsAControlAccount)?;
+        reject_if(self.rejects_client_postings(credit.id, pending), Status::CreditAccountIsAControlAccount)?;
         let timestamp = self.transfer_timestamp(request, &debit, &credit, clock)?;
         reject_if(self.is_closed(debit.id), Status::DebitAccountAlreadyClosed)?;
         reject_if(self.is_closed(credit.id), Status::CreditAccountAlreadyClosed)?;
 
         let debited = self.balances(debit.id);
         let credited = self.balances(credit.id);
-        let amount = balanced_amount(request, &debited, &credited);
+        let amount = amount_after_balancing_cap(request, &debited, &credited);
         let transfer = Transfer { amount, timestamp, ..*request };
         let exceeds_money_max = amount.get() > MONEY_MAX;
-        reject_if(exceeds_money_max && self.is_control(debit.id), Status::OverflowsDebitsPosted)?;
-        reject_if(exceeds_money_max && self.is_control(credit.id), Status::OverflowsCreditsPosted)?;
+        reject_if(exceeds_money_max && self.is_control_account(debit.id), Status::OverflowsDebitsPosted)?;
+        reject_if(exceeds_money_max && self.is_control_account(credit.id), Status::OverflowsCreditsPosted)?;
         reject_overflow(&transfer, &debited, &credited)?;
         self.reject_beyond_limits(&transfer, (&debit, &debited), (&credit, &credited))?;
         Ok(if pending { ModelEntry::Pending { transfer } } else { ModelEntry::Plain { transfer } })
@@ -105,11 +105,14 @@ impl Model {
     }
 
     /// Validates a post or void. Returns the entry to write, or the first violated rule.
-    fn validate_resolution(&self, request: &Transfer, clock: Timestamp) -> Result<ModelEntry, Status> {
+    fn validate_post_or_void(&self, request: &Transfer, clock: Timestamp) -> Result<ModelEntry, Status> {
         let posts = request.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
         let voids = request.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
         reject_if(posts && voids, Status::FlagsAreMutuallyExclusive)?;
-        reject_if(request.flags.intersects(INVALID_ON_RESOLUTION), Status::FlagsAreMutuallyExclusive)?;
+        reject_if(
+            request.flags.intersects(FLAGS_INVALID_ON_POST_OR_VOID),
+            Status::FlagsAreMutuallyExclusive,
+        )?;
         reject_if(request.pending_id.is_zero(), Status::PendingIdMustNotBeZero)?;
         reject_if(request.pending_id.is_max(), Status::PendingIdMustNotBeIntMax)?;
         reject_if(request.pending_id == request.id, Status::PendingIdMustBeDifferent)?;
@@ -143,7 +146,7 @@ impl Model {
             imported && !self.may_import_transfer_at(request.timestamp),
             Status::ImportedEventTimestampMustNotRegress,
         )?;
-        let posts_here = posts && !involves_clearing(&pending);
+        let posts_here = posts && !touches_clearing_account(&pending);
         reject_if(posts_here && self.is_closed(pending.debit_account_id), Status::DebitAccountAlreadyClosed)?;
         reject_if(
             posts_here && self.is_closed(pending.credit_account_id),
@@ -190,27 +193,27 @@ impl Model {
 }
 
 /// Applies the checks that precede the id lookup.
-fn well_formed(request: &Transfer) -> Result<(), Status> {
+fn check_transfer_well_formed(request: &Transfer) -> Result<(), Status> {
     reject_if(request.flags.has_unknown(), Status::ReservedFlag)?;
     reject_if(request.id.is_zero(), Status::IdMustNotBeZero)?;
     reject_if(request.id.is_max(), Status::IdMustNotBeIntMax)?;
-    reject_if(is_bank_id(request.id), Status::IdMustNotBeTheBanksOwn)
+    reject_if(is_bank_posting_id(request.id), Status::IdMustNotBeTheBanksOwn)
 }
 
 /// The flags that are invalid on a post or void.
-const INVALID_ON_RESOLUTION: TransferFlags = TransferFlags::PENDING
+const FLAGS_INVALID_ON_POST_OR_VOID: TransferFlags = TransferFlags::PENDING
     .with(TransferFlags::BALANCING_DEBIT)
     .with(TransferFlags::BALANCING_CREDIT)
     .with(TransferFlags::CLOSING_DEBIT)
     .with(TransferFlags::CLOSING_CREDIT);
 
-fn resolves_pending(request: &Transfer) -> bool {
+fn is_post_or_void(request: &Transfer) -> bool {
     request.flags.intersects(TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER))
 }
 
 /// Returns the amount to move. With balancing flags, this is limited to what keeps the account within its
 /// other side, which may be zero.
-fn balanced_amount(request: &Transfer, debited: &Balances, credited: &Balances) -> Amount {
+fn amount_after_balancing_cap(request: &Transfer, debited: &Balances, credited: &Balances) -> Amount {
     let mut amount = request.amount;
     if request.flags.contains(TransferFlags::BALANCING_DEBIT) {
         let spent = add_amounts(debited.debits_posted, debited.debits_pending);
@@ -249,6 +252,6 @@ fn add_amounts(one: Amount, other: Amount) -> Amount {
 }
 
 /// Returns whether another shard relies on a transfer.
-fn involves_clearing(transfer: &Transfer) -> bool {
+fn touches_clearing_account(transfer: &Transfer) -> bool {
     is_clearing(transfer.debit_account_id) || is_clearing(transfer.credit_account_id)
 }

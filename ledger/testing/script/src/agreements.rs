@@ -27,12 +27,16 @@ use serde_json::{Map, Value, json};
 
 impl ScriptRunner<'_> {
     /// Executes an agreement command. Returns whether the line was one.
-    pub(crate) fn agreement_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
+    pub(crate) fn execute_agreement_line(
+        &mut self,
+        verb: &str,
+        args: &mut ScriptArgs<'_>,
+    ) -> Result<bool, String> {
         match verb {
-            "rule" => self.rule_line(args)?,
-            "hold" => self.hold_line(args)?,
-            "receivable" => self.receivable_line(args)?,
-            "standing" => self.standing_order(args)?,
+            "rule" => self.execute_spending_rule_line(args)?,
+            "hold" => self.execute_hold_line(args)?,
+            "receivable" => self.execute_receivable_line(args)?,
+            "standing" => self.execute_standing_order_line(args)?,
             _ => return Ok(false),
         }
         Ok(true)
@@ -75,7 +79,7 @@ impl ScriptRunner<'_> {
         outcomes.iter().map(|outcome| outcome.status.name().to_owned()).collect()
     }
 
-    fn rule_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn execute_spending_rule_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let action =
             args.next_if_one_of(&["set", "end", "show"]).ok_or("expected set, end or show after rule")?;
         let name = args.next_required("the account")?;
@@ -89,7 +93,7 @@ impl ScriptRunner<'_> {
         let mut fields = Map::new();
         fields.insert("op".to_owned(), json!(format!("{action}_rule")));
         fields.insert("account_id".to_owned(), json!(account.get().to_string()));
-        for (key, value) in args.unused_options() {
+        for (key, value) in args.take_remaining_options() {
             let (key, value) = match key {
                 "payees" => (key, self.account_ids_json(value)),
                 "rest_to" => (key, json!(self.names.account_id(value).get().to_string())),
@@ -104,7 +108,7 @@ impl ScriptRunner<'_> {
         self.send_agreement(name, fields)
     }
 
-    fn hold_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn execute_hold_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let action =
             args.next_if_one_of(&["place", "release"]).ok_or("expected place or release after hold")?;
         let name = args.next_required("the account")?;
@@ -141,7 +145,7 @@ impl ScriptRunner<'_> {
             return;
         };
         let plural = if agreements.payments == 1 { "payment" } else { "payments" };
-        let spent = currency.print(Amount::new(agreements.spent));
+        let spent = currency.format_amount(Amount::new(agreements.spent));
         let text = match &agreements.rule {
             Some(_) => format!("spent {spent} in {} {plural} under its rule", agreements.payments),
             None => "has no rule".to_owned(),
@@ -159,7 +163,7 @@ impl ScriptRunner<'_> {
         }
     }
 
-    fn receivable_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn execute_receivable_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let action = args.next_if_one_of(&["confirm", "pass", "sell", "show"]);
         let action = action.ok_or("expected confirm, pass, sell or show after receivable")?;
         let claim = args.next_required("the receivable's name")?;
@@ -214,10 +218,10 @@ impl ScriptRunner<'_> {
         let currency = ScriptCurrency::from_ledger(view.ledger);
         let state = match (view.outstanding.is_zero(), view.days_past_due) {
             (true, _) => "paid".to_owned(),
-            (false, 0) => format!("{} due on {}", currency.print(view.outstanding), view.due_on),
+            (false, 0) => format!("{} due on {}", currency.format_amount(view.outstanding), view.due_on),
             (false, days) => format!(
                 "{} overdue for {days} {}, {}",
-                currency.print(view.outstanding),
+                currency.format_amount(view.outstanding),
                 if days == 1 { "day" } else { "days" },
                 view.class.name().replace('_', " ")
             ),
@@ -231,21 +235,21 @@ impl ScriptRunner<'_> {
             } else {
                 format!(", recourse to {}", recourse.join(", "))
             };
-            let held = format!("holds {}{recourse}", currency.print(holding.amount));
+            let held = format!("holds {}{recourse}", currency.format_amount(holding.amount));
             self.output.push(output::format_list_line(&self.names.account_name(holding.account_id), &held));
         }
         for assignment in &view.handovers {
             let price = if assignment.price.is_zero() {
                 String::new()
             } else {
-                format!(" for {}", currency.print(assignment.price))
+                format!(" for {}", currency.format_amount(assignment.price))
             };
             let text = format!(
                 "{} {} -> {} {}{price}",
                 assignment.how,
                 self.names.account_name(assignment.from),
                 self.names.account_name(assignment.to),
-                currency.print(assignment.amount)
+                currency.format_amount(assignment.amount)
             );
             self.output.push(output::format_list_line(&assignment.on.to_string(), &text));
         }
@@ -253,5 +257,5 @@ impl ScriptRunner<'_> {
 }
 
 fn format_held_amount(held: &Held, currency: ScriptCurrency) -> String {
-    if held.amount.is_max() { "everything".to_owned() } else { currency.print(held.amount) }
+    if held.amount.is_max() { "everything".to_owned() } else { currency.format_amount(held.amount) }
 }

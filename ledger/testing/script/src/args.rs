@@ -42,7 +42,7 @@ impl<'a> ScriptArgs<'a> {
     }
 
     /// Consumes and returns the unused options in their original order.
-    pub(crate) fn unused_options(&mut self) -> Vec<(&'a str, &'a str)> {
+    pub(crate) fn take_remaining_options(&mut self) -> Vec<(&'a str, &'a str)> {
         let unused = self.options.iter_mut().filter(|(_, _, used)| !*used);
         unused
             .map(|option| {

@@ -26,10 +26,14 @@ pub(crate) fn audit_ledgers(subject: &mut dyn Subject) -> Result<Vec<String>, St
     for (ledger, totals) in totals_by_ledger(&accounts, &transfers) {
         let currency = ScriptCurrency::from_ledger(ledger.into());
         let currency_code = currency.name();
-        let print = |sum: &BigUint| currency.print_sum(sum);
-        let posted_equation =
-            format!("{} = credits {}", print(&totals.debits_posted), print(&totals.credits_posted));
-        let reserved = format!("{} = {}", print(&totals.debits_pending), print(&totals.credits_pending));
+        let format_amount = |sum: &BigUint| currency.format_sum(sum);
+        let posted_equation = format!(
+            "{} = credits {}",
+            format_amount(&totals.debits_posted),
+            format_amount(&totals.credits_posted)
+        );
+        let reserved =
+            format!("{} = {}", format_amount(&totals.debits_pending), format_amount(&totals.credits_pending));
         if totals.debits_posted != totals.credits_posted {
             return Err(format!(
                 "{currency_code}: the ledger does not balance: expected debits {posted_equation}"
@@ -39,7 +43,7 @@ pub(crate) fn audit_ledgers(subject: &mut dyn Subject) -> Result<Vec<String>, St
             return Err(format!("{currency_code}: the reservations do not balance: expected {reserved}"));
         }
         if totals.transferred != totals.debits_posted {
-            let moved = print(&totals.transferred);
+            let moved = format_amount(&totals.transferred);
             return Err(format!(
                 "{currency_code}: the transfers total {moved}, but the accounts have debits {posted_equation}"
             ));

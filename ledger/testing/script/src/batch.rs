@@ -15,7 +15,7 @@ pub(crate) enum OutputFormat {
 
 /// The link flag of a chain's last event.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ChainTermination {
+pub(crate) enum LastEventLinkFlag {
     /// The event is not linked, so it ends the chain.
     End,
     /// The event is linked, but no event follows.
@@ -28,7 +28,7 @@ pub(crate) struct ScriptBatch {
     pub(crate) accounts: Vec<(AccountOpening, OutputFormat)>,
     pub(crate) transfers: Vec<(Transfer, OutputFormat)>,
     /// Set while inside `chain`.
-    pub(crate) chain: Option<ChainTermination>,
+    pub(crate) chain: Option<LastEventLinkFlag>,
     /// Whether `chain` is nested in `batch`, so that its end does not end the batch.
     pub(crate) nested: bool,
 }

@@ -21,7 +21,7 @@ use fen_json::report::Report;
 use serde_json::{Map, Value, json};
 
 /// The verb of each query, its operation, the field that holds its rows, and the fields to print.
-const QUERY_DEFINITIONS: [[&str; 4]; 5] = [
+const REPORT_QUERY_DEFINITIONS: [[&str; 4]; 5] = [
     ["work-list", "get_work_list", "loans", "days_past_due overdue principal officer"],
     ["dues", "get_dues", "loans", "next_due_on next_due"],
     [
@@ -51,7 +51,7 @@ fn format_fields(object: &Value, names: &str, currency: ScriptCurrency) -> Strin
                 format!(
                     "{}{}",
                     if minor < 0 { "-" } else { "" },
-                    currency.print(Amount::new(minor.unsigned_abs()))
+                    currency.format_amount(Amount::new(minor.unsigned_abs()))
                 )
             }
             None => text,
@@ -61,32 +61,36 @@ fn format_fields(object: &Value, names: &str, currency: ScriptCurrency) -> Strin
     names.split(' ').filter_map(field).collect::<Vec<_>>().join(", ")
 }
 
-fn object_currency(object: &Value) -> ScriptCurrency {
+fn currency_of_json_object(object: &Value) -> ScriptCurrency {
     let ledger = object["ledger"].as_u64().and_then(|ledger| u32::try_from(ledger).ok());
     ScriptCurrency::from_ledger(LedgerCode::new(ledger.unwrap_or_default()))
 }
 
 impl ScriptRunner<'_> {
     /// Executes a command for collections. Returns whether the line was one.
-    pub(crate) fn collections_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
-        if let Some(query) = QUERY_DEFINITIONS.iter().find(|query| query[0] == verb) {
-            self.show_rows(query, args)?;
+    pub(crate) fn execute_collections_line(
+        &mut self,
+        verb: &str,
+        args: &mut ScriptArgs<'_>,
+    ) -> Result<bool, String> {
+        if let Some(query) = REPORT_QUERY_DEFINITIONS.iter().find(|query| query[0] == verb) {
+            self.show_report_rows(query, args)?;
         } else if verb == "case" {
-            self.show_case(args.next_required("the loan's name")?)?;
+            self.show_collection_case(args.next_required("the loan's name")?)?;
         } else if ["assign-loan", "promise-to-pay", "remind"].contains(&verb) {
-            self.send_collection_order(verb, args)?;
+            self.send_collections_command(verb, args)?;
         } else {
             return Ok(false);
         }
         Ok(true)
     }
 
-    fn send_collection_order(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn send_collections_command(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let account = self.names.account_id(args.next_required("the account")?);
         let mut fields = Map::new();
         fields.insert("op".to_owned(), json!(verb.replace('-', "_")));
         fields.insert("account_id".to_owned(), json!(account.get().to_string()));
-        for (key, value) in args.unused_options() {
+        for (key, value) in args.take_remaining_options() {
             let (key, value) = match key {
                 "loan" => ("loan_id", self.names.loan_id(value).to_string()),
                 "id" => (key, self.names.transfer_id(value).get().to_string()),
@@ -106,19 +110,19 @@ impl ScriptRunner<'_> {
         serde_json::from_str(&document.0).map_err(|error| error.to_string())
     }
 
-    fn show_rows(
+    fn show_report_rows(
         &mut self,
         [verb, op, rows, names]: &[&str; 4],
         args: &mut ScriptArgs<'_>,
     ) -> Result<(), String> {
         let mut request = json!({ "op": op });
-        for (key, value) in args.unused_options() {
+        for (key, value) in args.take_remaining_options() {
             request[key] = json!(value);
         }
         let result = self.run_report(&request)?;
         self.output.push((*verb).to_owned());
         for row in result[*rows].as_array().into_iter().flatten() {
-            let text = format_fields(row, names, object_currency(row));
+            let text = format_fields(row, names, currency_of_json_object(row));
             let account = row["account_id"].as_str().and_then(|id| id.parse().ok());
             self.output.push(match account {
                 Some(id) => {
@@ -130,11 +134,11 @@ impl ScriptRunner<'_> {
         Ok(())
     }
 
-    fn show_case(&mut self, name: &str) -> Result<(), String> {
+    fn show_collection_case(&mut self, name: &str) -> Result<(), String> {
         let id = self.names.loan_id(name).to_string();
         let case = self.run_report(&json!({"op": "lookup_collection_cases", "ids": [id]}))?;
         let (names, currency) =
-            ("days_past_due overdue officer branch reminders reminded_on", object_currency(&case));
+            ("days_past_due overdue officer branch reminders reminded_on", currency_of_json_object(&case));
         self.output.push(output::format_labelled_line(name, &format_fields(&case, names, currency)));
         for promise in case["promises"].as_array().into_iter().flatten() {
             self.output.push(output::format_list_line(

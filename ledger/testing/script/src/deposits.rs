@@ -34,24 +34,28 @@ const POSTING_LABELS: [(u16, &str); 5] = [
 
 impl ScriptRunner<'_> {
     /// Executes a deposit command. Returns whether the line was one.
-    pub(crate) fn deposit_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
+    pub(crate) fn execute_deposit_line(
+        &mut self,
+        verb: &str,
+        args: &mut ScriptArgs<'_>,
+    ) -> Result<bool, String> {
         if verb != "deposit" {
             return Ok(false);
         }
         let action = args.next_required("the deposit action")?;
         let name = args.next_required("the name")?;
         match action {
-            "product" => self.deposit_product(name, args)?,
-            "postings" => self.deposit_postings(name),
+            "product" => self.put_deposit_product(name, args)?,
+            "postings" => self.show_deposit_postings(name),
             "show" => self.show_deposit(name)?,
-            action => self.deposit_action(action, name, args)?,
+            action => self.execute_deposit_action(action, name, args)?,
         }
         Ok(true)
     }
 
-    fn deposit_product(&mut self, name: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn put_deposit_product(&mut self, name: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let mut product = load_example_product("deposits", args.take_option("from").unwrap_or(name))?;
-        for (key, value) in args.unused_options() {
+        for (key, value) in args.take_remaining_options() {
             if value.starts_with('[') {
                 let list = serde_json::from_str(value).map_err(|error| format!("{key}: {error}"))?;
                 product.insert(key.to_owned(), list);
@@ -60,12 +64,17 @@ impl ScriptRunner<'_> {
             }
         }
         let id = product.get("id").and_then(Value::as_str).and_then(|id| id.parse().ok()).unwrap_or(0);
-        self.names.name_product(name, id);
+        self.names.bind_product_name(name, id);
         product.insert("op".to_owned(), json!("put_deposit_product"));
-        self.send_agreements(name, product, "in force")
+        self.send_deposit_operation(name, product, "in force")
     }
 
-    fn deposit_action(&mut self, action: &str, name: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn execute_deposit_action(
+        &mut self,
+        action: &str,
+        name: &str,
+        args: &mut ScriptArgs<'_>,
+    ) -> Result<(), String> {
         let account = self.names.account_id(name);
         let (op, success_text) = match action {
             "open" => ("open_deposit", "opened"),
@@ -79,7 +88,7 @@ impl ScriptRunner<'_> {
         let mut fields = Map::new();
         fields.insert("op".to_owned(), json!(op));
         fields.insert("account_id".to_owned(), json!(account.get().to_string()));
-        for (key, value) in args.unused_options() {
+        for (key, value) in args.take_remaining_options() {
             let (key, value) = match key {
                 "of" => ("product_id", json!(self.names.product_id(value).to_string())),
                 "to" => (key, json!(self.names.account_id(value).get().to_string())),
@@ -94,11 +103,11 @@ impl ScriptRunner<'_> {
             };
             fields.insert(key.to_owned(), value);
         }
-        self.send_agreements(name, fields, success_text)
+        self.send_deposit_operation(name, fields, success_text)
     }
 
     /// Sends one operation and outputs its result under a label.
-    fn send_agreements(
+    fn send_deposit_operation(
         &mut self,
         label: &str,
         fields: Map<String, Value>,
@@ -131,7 +140,7 @@ impl ScriptRunner<'_> {
         Ok(())
     }
 
-    fn deposit_postings(&mut self, name: &str) {
+    fn show_deposit_postings(&mut self, name: &str) {
         let account_id = self.names.account_id(name);
         let currency = self.account_currency(account_id);
         let limit = u32::try_from(EVENTS_MAX).unwrap_or(u32::MAX);
@@ -143,7 +152,7 @@ impl ScriptRunner<'_> {
             let label = POSTING_LABELS.iter().find(|(code, _)| *code == transfer.code.get());
             let Some((_, label)) = label.filter(|_| !transfer.amount.is_zero()) else { continue };
             let sign = if transfer.debit_account_id == account_id { "-" } else { "" };
-            self.output.push(format!("  {label:<9} {sign}{}", currency.print(transfer.amount)));
+            self.output.push(format!("  {label:<9} {sign}{}", currency.format_amount(transfer.amount)));
         }
     }
 
@@ -153,7 +162,7 @@ impl ScriptRunner<'_> {
         let view = self.subject.deposit(account_id).ok_or_else(|| format!("{name} is not a deposit"))?;
         let money = |minor: i128| {
             let sign = if minor < 0 { "-" } else { "" };
-            format!("{sign}{}", currency.print(Amount::new(minor.unsigned_abs())))
+            format!("{sign}{}", currency.format_amount(Amount::new(minor.unsigned_abs())))
         };
         let next = view.next_posting_on.map_or_else(String::new, |on| format!(", next posting on {on}"));
         let text = match (view.closed_on, view.dormant_since) {

@@ -3,8 +3,8 @@
 use crate::args::ScriptArgs;
 use crate::batch::OutputFormat;
 use crate::money::ScriptCurrency;
-use crate::raw::{self, TimeContext};
-use crate::run::{LineKind, ScriptRunner};
+use crate::raw::{self, TimestampResolver};
+use crate::run::{RawEventKind, ScriptRunner};
 use crate::time;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, ChainEnd, Code, LedgerCode, LimitChange,
@@ -73,7 +73,7 @@ impl ScriptRunner<'_> {
     }
 
     /// `limit NAME AMOUNT`
-    pub(crate) fn limit_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    pub(crate) fn execute_limit_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.next_required("the account's name")?;
         let account_id = self.names.account_id(name);
         let currency = self.transfer_currency(account_id, account_id);
@@ -83,7 +83,7 @@ impl ScriptRunner<'_> {
     }
 
     /// `post chain PENDING id=NAME`, `void chain PENDING id=NAME`
-    pub(crate) fn end_chain(
+    pub(crate) fn post_or_void_chain(
         &mut self,
         args: &mut ScriptArgs<'_>,
         flags: TransferFlags,
@@ -91,13 +91,13 @@ impl ScriptRunner<'_> {
         let pending_id = self.names.transfer_id(args.next_required("a pending transfer of the chain")?);
         let name = args.take_option("id").ok_or("id= is missing")?;
         let id = self.names.transfer_id(name);
-        self.send_chain_end(name, ChainEnd { id, pending_id, flags, reserved: [0; 7] });
+        self.send_chain_post_or_void(name, ChainEnd { id, pending_id, flags, reserved: [0; 7] });
         Ok(())
     }
 
     /// `pay A -> B AMOUNT id=NAME [balancing=debit|credit|both] ...`, and `pend` with `[timeout=7d|none]
     /// [closing=debit|credit|both]`.
-    pub(crate) fn pay_or_pend_line(
+    pub(crate) fn execute_transfer_line(
         &mut self,
         args: &mut ScriptArgs<'_>,
         kind: TransferFlags,
@@ -108,7 +108,7 @@ impl ScriptRunner<'_> {
         }
         let credit = self.names.account_id(args.next_required("the payee")?);
         let currency = self.transfer_currency(debit, credit);
-        let mut transfer = common_fields(args)?;
+        let mut transfer = parse_common_transfer_options(args)?;
         transfer.debit_account_id = debit;
         transfer.credit_account_id = credit;
         transfer.amount = currency.parse_amount(args.next_required("the amount")?)?;
@@ -140,7 +140,7 @@ impl ScriptRunner<'_> {
     }
 
     /// `post PENDING [AMOUNT] [id=NAME]`, `void PENDING [AMOUNT] [id=NAME]`.
-    pub(crate) fn post_or_void_line(
+    pub(crate) fn execute_post_or_void_line(
         &mut self,
         args: &mut ScriptArgs<'_>,
         kind: TransferFlags,
@@ -148,7 +148,7 @@ impl ScriptRunner<'_> {
         let pending_name = args.next_required("the pending transfer")?;
         let pending_id = self.names.transfer_id(pending_name);
         let posts = kind == TransferFlags::POST_PENDING_TRANSFER;
-        let mut transfer = common_fields(args)?;
+        let mut transfer = parse_common_transfer_options(args)?;
         transfer.pending_id = pending_id;
         transfer.flags = transfer.flags.with(kind);
         transfer.code = Code::new(args.take_number_option("code")?.unwrap_or(0));
@@ -160,14 +160,14 @@ impl ScriptRunner<'_> {
             None => Amount::ZERO,
         };
         let label = args.take_option("id");
-        let name = label.map_or_else(|| self.unused_name(pending_name, posts), str::to_owned);
+        let name = label.map_or_else(|| self.generate_post_or_void_name(pending_name, posts), str::to_owned);
         transfer.id = self.names.transfer_id(&name);
         self.add_transfer(transfer, OutputFormat::Text(label.unwrap_or(pending_name).to_owned()));
         Ok(())
     }
 
     /// Generates a name for an unnamed post or void, such as "card-1 post" or "card-1 post 2".
-    fn unused_name(&self, pending: &str, posts: bool) -> String {
+    fn generate_post_or_void_name(&self, pending: &str, posts: bool) -> String {
         let base = format!("{pending} {}", if posts { "post" } else { "void" });
         let mut name = base.clone();
         let mut count = 1;
@@ -189,10 +189,10 @@ impl ScriptRunner<'_> {
     }
 
     /// Parses an event given field by field. `again` starts from the previous one.
-    pub(crate) fn raw_event_line(
+    pub(crate) fn execute_raw_event_line(
         &mut self,
         args: &mut ScriptArgs<'_>,
-        kind: LineKind,
+        kind: RawEventKind,
         verb: &str,
     ) -> Result<(), String> {
         let fields = args.take_all_options();
@@ -200,11 +200,11 @@ impl ScriptRunner<'_> {
         let timestamp_of_name = |name: &str| {
             timestamps.iter().find(|(record_name, _)| record_name == name).map(|(_, timestamp)| *timestamp)
         };
-        let timestamp_context = TimeContext { now: self.subject.clock(), lookup: &timestamp_of_name };
+        let timestamp_context = TimestampResolver { now: self.subject.clock(), lookup: &timestamp_of_name };
         for (field, value) in &fields {
             match kind {
-                LineKind::Account => {
-                    raw::set_opening(
+                RawEventKind::Account => {
+                    raw::set_account_opening_field(
                         &mut self.last_account,
                         field,
                         value,
@@ -212,8 +212,8 @@ impl ScriptRunner<'_> {
                         &timestamp_context,
                     )?;
                 }
-                LineKind::Transfer => {
-                    raw::set_transfer(
+                RawEventKind::Transfer => {
+                    raw::set_transfer_field(
                         &mut self.last_transfer,
                         field,
                         value,
@@ -227,8 +227,8 @@ impl ScriptRunner<'_> {
         let changes: Vec<_> = fields.iter().map(|(field, value)| format!("{field}={value}")).collect();
         let label = if verb == "again" { changes.join(" ") } else { verb.to_owned() };
         match kind {
-            LineKind::Account => self.add_account(self.last_account, OutputFormat::Fields(label)),
-            LineKind::Transfer => self.add_transfer(self.last_transfer, OutputFormat::Fields(label)),
+            RawEventKind::Account => self.add_account(self.last_account, OutputFormat::Fields(label)),
+            RawEventKind::Transfer => self.add_transfer(self.last_transfer, OutputFormat::Fields(label)),
         }
         Ok(())
     }
@@ -252,7 +252,7 @@ impl ScriptRunner<'_> {
 }
 
 /// Parses the options common to all transfers into an otherwise empty transfer.
-fn common_fields(args: &mut ScriptArgs<'_>) -> Result<Transfer, String> {
+fn parse_common_transfer_options(args: &mut ScriptArgs<'_>) -> Result<Transfer, String> {
     let imported = args.take_option("at").map(time::parse_timestamp).transpose()?;
     Ok(Transfer {
         user_data_128: args.take_number_option("user_data_128")?.unwrap_or(0),

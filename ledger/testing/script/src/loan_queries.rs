@@ -6,7 +6,7 @@
 //! ```
 
 use crate::args::ScriptArgs;
-use crate::loans::{command_from_fields, format_components, set_field, status_text};
+use crate::loans::{command_from_fields, format_loan_components, set_field, status_text};
 use crate::output;
 use crate::run::ScriptRunner;
 use crate::subject::{LoanQuery, LoanQueryResult};
@@ -28,7 +28,7 @@ impl ScriptRunner<'_> {
         } else {
             let mut fields = Map::new();
             fields.insert("op".to_owned(), Value::from("reschedule"));
-            for (key, value) in args.unused_options() {
+            for (key, value) in args.take_remaining_options() {
                 set_field(&mut fields, key, value)?;
             }
             let ExecCommand::Loans(_, mut events) = command_from_fields(&fields)? else {
@@ -44,7 +44,7 @@ impl ScriptRunner<'_> {
         match self.subject.loan_query(query) {
             LoanQueryResult::Quote(quote) => {
                 let money = self.money_formatter(name);
-                let (payoff, owed) = (money(quote.payoff), format_components(&quote.owed, &money));
+                let (payoff, owed) = (money(quote.payoff), format_loan_components(&quote.owed, &money));
                 self.output.push(output::format_labelled_line(
                     name,
                     &format!("settles at {payoff} on {}: {owed}", quote.on),
@@ -52,7 +52,7 @@ impl ScriptRunner<'_> {
             }
             LoanQueryResult::Preview(view) => {
                 self.output.push(format!("preview of {name}"));
-                self.print_rows(name, &view);
+                self.print_instalment_rows(name, &view);
             }
             LoanQueryResult::Rejected(status) => {
                 self.run.loan_statuses.insert(status.name());

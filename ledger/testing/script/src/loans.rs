@@ -48,17 +48,23 @@ const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 
 impl ScriptRunner<'_> {
     /// Executes a loan line. Returns `false` if the verb is not a loan verb.
-    pub(crate) fn loan_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
+    pub(crate) fn execute_loan_line(
+        &mut self,
+        verb: &str,
+        args: &mut ScriptArgs<'_>,
+    ) -> Result<bool, String> {
         match verb {
             "product" => self.put_loan_product(args)?,
-            "day-end" => self.day_end(args)?,
+            "day-end" => self.run_day_end(args)?,
             "loan" => self.show_loan(args)?,
             "instalments" => self.show_instalments(args)?,
-            "price" => self.show_price(args)?,
+            "price" => self.show_loan_pricing(args)?,
             "quote" | "preview" => self.loan_query(verb, args)?,
-            "entries" => self.show_entries(args)?,
+            "entries" => self.show_loan_event_entries(args)?,
             "control" => self.show_control_accounts(args)?,
-            event if LOAN_OPS.contains(&event.replace('-', "_").as_str()) => self.loan_event(event, args)?,
+            event if LOAN_OPS.contains(&event.replace('-', "_").as_str()) => {
+                self.send_loan_event(event, args)?
+            }
             _ => return Ok(false),
         }
         self.uses_loans = true;
@@ -75,7 +81,7 @@ impl ScriptRunner<'_> {
             }
         }
         let id = product.get("id").and_then(Value::as_str).and_then(|id| id.parse().ok()).unwrap_or(0);
-        self.names.name_product(name, id);
+        self.names.bind_product_name(name, id);
         let ledger =
             product.get("ledger").and_then(Value::as_u64).and_then(|ledger| u32::try_from(ledger).ok());
         self.product_ledgers.insert(id, LedgerCode::new(ledger.unwrap_or(0)));
@@ -84,7 +90,7 @@ impl ScriptRunner<'_> {
             return Err("expected a product command".to_owned());
         };
         for product in products {
-            let reply = self.loan_command(&LoanCommand::PutProduct(Box::new(product)));
+            let reply = self.apply_loan_command(&LoanCommand::PutProduct(Box::new(product)));
             let LoanReply::Product(outcome) = reply else {
                 return Err("expected a product reply".to_owned());
             };
@@ -94,7 +100,7 @@ impl ScriptRunner<'_> {
         Ok(())
     }
 
-    fn loan_event(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn send_loan_event(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let loan = args.next_required("the loan's name")?;
         let loan_id = self.names.loan_id(loan);
         let mut fields = Map::new();
@@ -135,7 +141,7 @@ impl ScriptRunner<'_> {
             };
             put(if verb == "sell" { "price" } else { "amount" }, amount.get().to_string());
         }
-        for (key, value) in args.unused_options() {
+        for (key, value) in args.take_remaining_options() {
             let key = match key {
                 "on" => "effective_on",
                 "due" => "due_on",
@@ -147,7 +153,7 @@ impl ScriptRunner<'_> {
             return Err("expected a loan event".to_owned());
         };
         let commands = events.into_iter().map(fen_json::loans::LoanEventRequest::into_command).collect();
-        let LoanReply::Orders(outcomes) = self.loan_command(&LoanCommand::Orders(commands)) else {
+        let LoanReply::Orders(outcomes) = self.apply_loan_command(&LoanCommand::Orders(commands)) else {
             return Err("expected a reply to loan events".to_owned());
         };
         for outcome in outcomes {
@@ -162,7 +168,7 @@ impl ScriptRunner<'_> {
         Ok(())
     }
 
-    fn day_end(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn run_day_end(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let day = args.next_required("the day")?;
         let mut fields = Map::new();
         fields.insert("op".to_owned(), Value::from("day_end"));
@@ -176,7 +182,7 @@ impl ScriptRunner<'_> {
             let next = self.next_standing_order_date().map(|day| BusinessDate::new(day.get() - 1));
             let until = next.map_or(through, |day_before| day_before.min(through));
             let command = LoanCommand::DayEnd { through: until, loans_max: 0 };
-            let LoanReply::DayEnd(chunk) = self.loan_command(&command) else {
+            let LoanReply::DayEnd(chunk) = self.apply_loan_command(&command) else {
                 return Err("expected a day-end reply".to_owned());
             };
             loans += u64::from(chunk.loans);
@@ -200,7 +206,7 @@ impl ScriptRunner<'_> {
         }
     }
 
-    fn loan_command(&mut self, command: &LoanCommand) -> LoanReply {
+    fn apply_loan_command(&mut self, command: &LoanCommand) -> LoanReply {
         let body = command.encode();
         let Reply::Loans(reply) = self.subject.apply(&Command::Loans(&body)) else {
             panic!("expected a loan reply")
@@ -239,7 +245,7 @@ impl ScriptRunner<'_> {
         let text = format!(
             "{}{late}{accrual}: owes {}{overpaid}, settles at {}",
             loan.state.name().replace('_', " "),
-            format_components(&loan.outstanding, &money),
+            format_loan_components(&loan.outstanding, &money),
             money(loan.payoff)
         );
         self.output.push(output::format_labelled_line(name, &text));
@@ -251,11 +257,11 @@ impl ScriptRunner<'_> {
         let name = args.next_required("the loan's name")?;
         let loan = self.lookup_loan_view(name)?;
         self.output.push(format!("instalments of {name}"));
-        self.print_rows(name, &loan);
+        self.print_instalment_rows(name, &loan);
         Ok(())
     }
 
-    pub(crate) fn print_rows(&mut self, name: &str, loan: &LoanView) {
+    pub(crate) fn print_instalment_rows(&mut self, name: &str, loan: &LoanView) {
         let money = self.money_formatter(name);
         for (row, n) in loan.rows.iter().zip(1_u32..) {
             let open = row.outstanding().total();
@@ -266,7 +272,7 @@ impl ScriptRunner<'_> {
             } else {
                 format!(", subsidy {}", money(row.subsidised))
             };
-            let due = format_components(&row.due, &money);
+            let due = format_loan_components(&row.due, &money);
             let paid = money(row.paid.total());
             self.output.push(format!(
                 "  {n} {}{kind}  {due}{subsidised}; paid {paid}, open {}",
@@ -277,7 +283,7 @@ impl ScriptRunner<'_> {
     }
 
     /// `price NAME`
-    fn show_price(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn show_loan_pricing(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.next_required("the loan's name")?;
         let loan = self.lookup_loan_view(name)?;
         let cost = loan.annual_cost().map_or_else(|| "nothing".to_owned(), |cost| format!("{cost} % a year"));
@@ -287,7 +293,7 @@ impl ScriptRunner<'_> {
     }
 
     /// `entries NAME event=EVENT`
-    fn show_entries(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn show_loan_event_entries(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.next_required("the loan's name")?;
         let event = args.take_option("event").ok_or("event= is missing")?;
         let (loan, id) = (self.names.loan_id(name), self.names.transfer_id(event));
@@ -317,8 +323,10 @@ impl ScriptRunner<'_> {
                 role.map_or_else(other, |role| role.name().replace('_', " "))
             };
             let (debit, credit) = (account(transfer.debit_account_id), account(transfer.credit_account_id));
-            self.output
-                .push(format!("  debit {debit:<18} credit {credit:<18} {}", currency.print(transfer.amount)));
+            self.output.push(format!(
+                "  debit {debit:<18} credit {credit:<18} {}",
+                currency.format_amount(transfer.amount)
+            ));
         }
         Ok(())
     }
@@ -344,7 +352,7 @@ impl ScriptRunner<'_> {
                 self.output.push(format!(
                     "  {:<24} {side:<6} {}",
                     role.name().replace('_', " "),
-                    currency.print(balance)
+                    currency.format_amount(balance)
                 ));
             }
         }
@@ -353,7 +361,7 @@ impl ScriptRunner<'_> {
 }
 
 /// Formats the non-zero components.
-pub(crate) fn format_components(components: &Parts, money: &impl Fn(Money) -> String) -> String {
+pub(crate) fn format_loan_components(components: &Parts, money: &impl Fn(Money) -> String) -> String {
     let named = [
         ("principal", components.principal),
         ("interest", components.interest),
@@ -370,7 +378,7 @@ pub(crate) fn format_components(components: &Parts, money: &impl Fn(Money) -> St
 
 fn format_money(currency: ScriptCurrency, money: Money) -> String {
     let sign = if money < Money::ZERO { "-" } else { "" };
-    format!("{sign}{}", currency.print(Amount::new(money.get().unsigned_abs())))
+    format!("{sign}{}", currency.format_amount(Amount::new(money.get().unsigned_abs())))
 }
 
 pub(crate) fn status_text(status: &str) -> String {

@@ -19,7 +19,7 @@ use serde_json::{Map, Value, json};
 
 impl ScriptRunner<'_> {
     /// Executes a command for takings loans or security. Returns whether the line was one.
-    pub(crate) fn microfinance_line(
+    pub(crate) fn execute_microfinance_line(
         &mut self,
         verb: &str,
         args: &mut ScriptArgs<'_>,
@@ -27,14 +27,14 @@ impl ScriptRunner<'_> {
         let operation = WriteOperation::from_name(&verb.replace('-', "_"));
         match (verb, operation.filter(|operation| operation.spec().area == OperationArea::Microfinance)) {
             ("takings", _) => self.show_takings_loan(args.next_required("the loan's name")?)?,
-            ("security", _) => self.show_security(args.next_required("the loan's name")?)?,
-            (_, Some(operation)) => self.send_microfinance(verb, operation, args)?,
+            ("security", _) => self.show_loan_security(args.next_required("the loan's name")?)?,
+            (_, Some(operation)) => self.send_microfinance_operation(verb, operation, args)?,
             (_, None) => return Ok(false),
         }
         Ok(true)
     }
 
-    fn send_microfinance(
+    fn send_microfinance_operation(
         &mut self,
         label: &str,
         operation: WriteOperation,
@@ -48,7 +48,7 @@ impl ScriptRunner<'_> {
             currency = self.account_currency(account);
             fields.insert("account_id".to_owned(), json!(account.get().to_string()));
         }
-        for (key, value) in args.unused_options() {
+        for (key, value) in args.take_remaining_options() {
             let (key, number) = match key {
                 "id" => (key, self.names.transfer_id(value).get()),
                 "loan" => ("loan_id", self.names.loan_id(value)),
@@ -80,35 +80,38 @@ impl ScriptRunner<'_> {
         let (loan, currency) = (view.summary, ScriptCurrency::from_ledger(view.summary.ledger));
         let [owed, principal, earned, overdue, provision] =
             [loan.owed, loan.principal, view.fee_earned, loan.overdue, loan.provision]
-                .map(|amount| currency.print(amount.to_amount()));
+                .map(|amount| currency.format_amount(amount.to_amount()));
         let mut parts =
             vec![format!("owes {owed}, principal {principal}, fee earned {earned}, provision {provision}")];
         if loan.lost_principal.is_some() {
-            parts.push(format!("written off, recovered {}", currency.print(loan.recovered.to_amount())));
+            parts.push(format!(
+                "written off, recovered {}",
+                currency.format_amount(loan.recovered.to_amount())
+            ));
         } else if loan.overdue.is_positive() {
             parts.push(format!("{overdue} overdue for {} days", loan.days_past_due));
         }
         parts.extend(
-            loan.next_due.map(|(on, due)| format!("{} due on {on}", currency.print(due.to_amount()))),
+            loan.next_due.map(|(on, due)| format!("{} due on {on}", currency.format_amount(due.to_amount()))),
         );
         self.output.push(output::format_labelled_line(name, &parts.join("; ")));
         Ok(())
     }
 
-    fn show_security(&mut self, name: &str) -> Result<(), String> {
+    fn show_loan_security(&mut self, name: &str) -> Result<(), String> {
         let id = self.names.loan_id(name);
         let view = self.subject.loan_security(id).ok_or_else(|| format!("{name} is not a loan"))?;
         let currency = ScriptCurrency::from_ledger(view.ledger);
         let [principal, overdue, secured, recognised, relief] =
             [view.principal, view.overdue, view.secured, view.recognised, view.provision_relief]
-                .map(|amount| currency.print(amount.to_amount()));
+                .map(|amount| currency.format_amount(amount.to_amount()));
         let text = format!(
             "principal {principal}, overdue {overdue}, secured {secured}, recognised {recognised}, relief {relief}"
         );
         self.output.push(output::format_labelled_line(name, &text));
         for guarantee in &view.guarantees {
             let [held, called] =
-                [guarantee.held, guarantee.called].map(|amount| currency.print(amount.to_amount()));
+                [guarantee.held, guarantee.called].map(|amount| currency.format_amount(amount.to_amount()));
             let guarantor = self.names.account_name(guarantee.guarantor_account_id);
             self.output.push(output::format_list_line(&guarantor, &format!("held {held}, called {called}")));
         }

@@ -62,12 +62,12 @@ impl ScriptCurrency {
     }
 
     /// Formats an amount.
-    pub(crate) fn print(self, amount: Amount) -> String {
-        self.print_sum(&BigUint::from(amount.get()))
+    pub(crate) fn format_amount(self, amount: Amount) -> String {
+        self.format_sum(&BigUint::from(amount.get()))
     }
 
     /// Formats a sum of amounts of any size.
-    pub(crate) fn print_sum(self, sum: &BigUint) -> String {
+    pub(crate) fn format_sum(self, sum: &BigUint) -> String {
         let digits = sum.to_string();
         if self.decimals == 0 {
             return digits;
@@ -78,11 +78,11 @@ impl ScriptCurrency {
     }
 
     /// Formats `plus - minus` with its sign.
-    pub(crate) fn print_difference(self, plus: Amount, minus: Amount) -> String {
+    pub(crate) fn format_difference(self, plus: Amount, minus: Amount) -> String {
         let sign = if minus > plus { "-" } else { "" };
         let larger = plus.max(minus);
         let smaller = plus.min(minus);
-        format!("{sign}{}", self.print(larger.saturating_sub(smaller)))
+        format!("{sign}{}", self.format_amount(larger.saturating_sub(smaller)))
     }
 }
 
@@ -96,7 +96,7 @@ mod tests {
             [("CNY", "0.00"), ("CNY", "0.07"), ("CNY", "100.00"), ("JPY", "5"), ("KWD", "1.005")]
         {
             let currency = ScriptCurrency::from_name(currency).unwrap();
-            assert_eq!(currency.print(currency.parse_amount(text).unwrap()), text);
+            assert_eq!(currency.format_amount(currency.parse_amount(text).unwrap()), text);
         }
     }
 

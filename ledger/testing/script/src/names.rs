@@ -84,7 +84,7 @@ impl ScriptNames {
     }
 
     /// Maps a name to a product's actual id.
-    pub(crate) fn name_product(&mut self, name: &str, id: u128) {
+    pub(crate) fn bind_product_name(&mut self, name: &str, id: u128) {
         self.products.ids.insert(name.to_owned(), id);
     }
 

@@ -14,7 +14,7 @@ pub(crate) fn format_labelled_line(label: &str, text: &str) -> String {
 }
 
 /// Formats a result line for a field-by-field event, whose labels are longer.
-pub(crate) fn raw_line(label: &str, status: &str) -> String {
+pub(crate) fn format_raw_event_result(label: &str, status: &str) -> String {
     format!("{label:<44}  {status}")
 }
 
@@ -33,21 +33,21 @@ pub(crate) fn format_created_transfer(
     if let Some(pending) = pending {
         let released = pending.amount.saturating_sub(stored.amount);
         if stored.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
-            return format!("voided, released {}", currency.print(pending.amount));
+            return format!("voided, released {}", currency.format_amount(pending.amount));
         }
-        let posted = format!("posted {}", currency.print(stored.amount));
+        let posted = format!("posted {}", currency.format_amount(stored.amount));
         return if released.is_zero() {
             posted
         } else {
-            format!("{posted}, released {}", currency.print(released))
+            format!("{posted}, released {}", currency.format_amount(released))
         };
     }
     let amount = if request.amount == stored.amount {
         String::new()
     } else if request.amount.is_max() {
-        format!(" {}", currency.print(stored.amount))
+        format!(" {}", currency.format_amount(stored.amount))
     } else {
-        format!(" {} of {}", currency.print(stored.amount), currency.print(request.amount))
+        format!(" {} of {}", currency.format_amount(stored.amount), currency.format_amount(request.amount))
     };
     if stored.flags.contains(TransferFlags::PENDING) {
         format!("pending{amount}{}", format_expiry(stored.timestamp, stored.timeout))
@@ -87,7 +87,7 @@ pub(crate) fn format_rejection(
 }
 
 /// Formats why an account was not opened and, if the opening balance was the cause, why it was not posted.
-pub(crate) fn opening_status(status: OpeningStatus) -> String {
+pub(crate) fn format_opening_status(status: OpeningStatus) -> String {
     match status.transfer {
         Some(transfer) => format!("{} ({transfer})", status.account),
         None => status.account.to_string(),
@@ -101,7 +101,7 @@ fn format_available(position: &Position) -> Option<String> {
     let remaining = |covered: Amount, posted: Amount, pending: Amount| {
         let covered = Amount::new(covered.get().saturating_add(position.limit.get()));
         let spent = Amount::new(posted.get().saturating_add(pending.get()));
-        currency.print_difference(covered, spent)
+        currency.format_difference(covered, spent)
     };
     if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
         Some(remaining(account.credits_posted, account.debits_posted, account.debits_pending))
@@ -121,16 +121,18 @@ pub(crate) fn format_balances(balances: &Balances, currency: ScriptCurrency, ass
         (balances.credits_posted, balances.debits_posted, balances.credits_pending, balances.debits_pending)
     };
     let pending = match (incoming.is_zero(), outgoing.is_zero()) {
-        (true, true) => currency.print(Amount::ZERO),
-        (true, false) => format!("{} out", currency.print(outgoing)),
-        (false, true) => format!("{} in", currency.print(incoming)),
-        (false, false) => format!("{} in, {} out", currency.print(incoming), currency.print(outgoing)),
+        (true, true) => currency.format_amount(Amount::ZERO),
+        (true, false) => format!("{} out", currency.format_amount(outgoing)),
+        (false, true) => format!("{} in", currency.format_amount(incoming)),
+        (false, false) => {
+            format!("{} in, {} out", currency.format_amount(incoming), currency.format_amount(outgoing))
+        }
     };
-    format!("posted {}  pending {pending}", currency.print_difference(plus, minus))
+    format!("posted {}  pending {pending}", currency.format_difference(plus, minus))
 }
 
 /// Formats a balance line: "Customers:Anna  posted 75.00  pending 0.00  available 75.00".
-pub(crate) fn balance_line(name: &str, position: &Position) -> String {
+pub(crate) fn format_balance_line(name: &str, position: &Position) -> String {
     let account = &position.account;
     let currency = ScriptCurrency::from_ledger(account.ledger);
     let mut text = format!("{name}  {}", format_balances(&account.balances(), currency, is_asset(account)));
@@ -140,7 +142,7 @@ pub(crate) fn balance_line(name: &str, position: &Position) -> String {
     }
     if !position.limit.is_zero() {
         text.push_str("  limit ");
-        text.push_str(&currency.print(position.limit));
+        text.push_str(&currency.format_amount(position.limit));
     }
     if account.flags.contains(AccountFlags::CLOSED) {
         text.push_str("  closed");
@@ -149,7 +151,7 @@ pub(crate) fn balance_line(name: &str, position: &Position) -> String {
 }
 
 /// Formats an account's balances immediately after a transfer: "Anna posted 75.00 pending 40.00 out".
-pub(crate) fn balance_after(name: &str, after: &Balances, account: &Account) -> String {
+pub(crate) fn format_balance_after_transfer(name: &str, after: &Balances, account: &Account) -> String {
     format!(
         "{name} {}",
         format_balances(after, ScriptCurrency::from_ledger(account.ledger), is_asset(account))
@@ -158,8 +160,12 @@ pub(crate) fn balance_after(name: &str, after: &Balances, account: &Account) -> 
 }
 
 /// Formats one of an account's open reservations: "  card-1  40.00 until 2026-03-09".
-pub(crate) fn reservation_line(pending: &OpenPending, ledger: LedgerCode, names: &ScriptNames) -> String {
-    let amount = ScriptCurrency::from_ledger(ledger).print(pending.amount);
+pub(crate) fn format_reservation_line(
+    pending: &OpenPending,
+    ledger: LedgerCode,
+    names: &ScriptNames,
+) -> String {
+    let amount = ScriptCurrency::from_ledger(ledger).format_amount(pending.amount);
     let until = if pending.expires_at.is_zero() {
         String::new()
     } else {
@@ -174,8 +180,8 @@ pub(crate) fn is_asset(account: &Account) -> bool {
 }
 
 /// Formats one line of a statement: "salary  100.00 from Bank:Cash".
-pub(crate) fn statement_line(transfer: &Transfer, account: &Account, names: &ScriptNames) -> String {
-    let amount = ScriptCurrency::from_ledger(transfer.ledger).print(transfer.amount);
+pub(crate) fn format_statement_line(transfer: &Transfer, account: &Account, names: &ScriptNames) -> String {
+    let amount = ScriptCurrency::from_ledger(transfer.ledger).format_amount(transfer.amount);
     let other = if transfer.debit_account_id == account.id {
         format!("to {}", names.account_name(transfer.credit_account_id))
     } else {
@@ -195,7 +201,7 @@ pub(crate) fn statement_line(transfer: &Transfer, account: &Account, names: &Scr
 }
 
 /// Formats an account's non-zero fields as in `fen exec`, omitting timestamps.
-pub(crate) fn account_fields(account: &Account) -> String {
+pub(crate) fn format_account_fields(account: &Account) -> String {
     let fields = [
         ("debits_pending", account.debits_pending.get()),
         ("debits_posted", account.debits_posted.get()),
@@ -209,11 +215,11 @@ pub(crate) fn account_fields(account: &Account) -> String {
         ("code", account.code.get().into()),
     ];
     let flags = AccountFlags::NAMES.iter().filter(|(_, flag)| account.flags.contains(*flag));
-    format!("{}{}", non_zero_fields(&fields), flag_names(flags.map(|(name, _)| *name)))
+    format!("{}{}", format_non_zero_fields(&fields), format_flag_names(flags.map(|(name, _)| *name)))
 }
 
 /// Formats a transfer's non-zero fields as in `fen exec`, omitting timestamps.
-pub(crate) fn transfer_fields(transfer: &Transfer, names: &ScriptNames) -> String {
+pub(crate) fn format_transfer_fields(transfer: &Transfer, names: &ScriptNames) -> String {
     let pending = if transfer.pending_id.is_zero() {
         String::new()
     } else {
@@ -233,17 +239,17 @@ pub(crate) fn transfer_fields(transfer: &Transfer, names: &ScriptNames) -> Strin
         names.account_name(transfer.debit_account_id),
         names.account_name(transfer.credit_account_id),
         transfer.amount,
-        non_zero_fields(&fields),
-        flag_names(flags.map(|(name, _)| *name)),
+        format_non_zero_fields(&fields),
+        format_flag_names(flags.map(|(name, _)| *name)),
     )
 }
 
-fn non_zero_fields(fields: &[(&str, u128)]) -> String {
+fn format_non_zero_fields(fields: &[(&str, u128)]) -> String {
     let non_zero = fields.iter().filter(|(_, value)| *value != 0);
     non_zero.map(|(name, value)| [" ", name, "=", &value.to_string()].concat()).collect()
 }
 
-fn flag_names<'a>(names: impl Iterator<Item = &'a str>) -> String {
+fn format_flag_names<'a>(names: impl Iterator<Item = &'a str>) -> String {
     let names: Vec<_> = names.collect();
     if names.is_empty() { String::new() } else { format!(" flags={}", names.join("|")) }
 }

@@ -12,7 +12,7 @@ const _: () = assert!(DEFAULT_QUERY_LIMIT as usize == EVENTS_MAX);
 
 impl ScriptRunner<'_> {
     /// Executes `balance`, `position`, `show`, `statement`, `history` or `query`.
-    pub(crate) fn query_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    pub(crate) fn execute_query_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         match verb {
             "balance" => self.show_balance(args).map(|_| ()),
             "position" => self.show_position(args),
@@ -29,7 +29,7 @@ impl ScriptRunner<'_> {
         let id = self.names.account_id(name);
         let position = self.subject.position(id);
         self.output.push(match &position {
-            Some(position) => output::balance_line(name, position),
+            Some(position) => output::format_balance_line(name, position),
             None => output::format_labelled_line(name, "not found"),
         });
         Ok(position)
@@ -42,7 +42,7 @@ impl ScriptRunner<'_> {
             let lines = position
                 .pendings
                 .iter()
-                .map(|pending| output::reservation_line(pending, ledger, &self.names));
+                .map(|pending| output::format_reservation_line(pending, ledger, &self.names));
             self.output.extend(lines);
         }
         Ok(())
@@ -52,11 +52,11 @@ impl ScriptRunner<'_> {
         let kind = args.next_required("`account` or `transfer`")?;
         let name = args.take_rest_joined();
         let fields = match kind {
-            "account" => self.lookup_account(&name).map(|account| output::account_fields(&account)),
+            "account" => self.lookup_account(&name).map(|account| output::format_account_fields(&account)),
             "transfer" => {
                 let id = self.names.transfer_id(&name);
                 let found = self.subject.lookup_transfers(&[id]).remove(0);
-                found.map(|transfer| output::transfer_fields(&transfer, &self.names))
+                found.map(|transfer| output::format_transfer_fields(&transfer, &self.names))
             }
             _ => return Err(format!("`{kind}` is neither account nor transfer")),
         };
@@ -71,9 +71,10 @@ impl ScriptRunner<'_> {
         let account = self.lookup_account(name).unwrap_or_default();
         let found = self.subject.account_transfers(&filter);
         self.output.push(format!("statement of {name}"));
-        let lines = found.iter().map(|transfer| output::statement_line(transfer, &account, &self.names));
+        let lines =
+            found.iter().map(|transfer| output::format_statement_line(transfer, &account, &self.names));
         self.output.extend(lines);
-        self.end_of_list(found.len());
+        self.note_if_list_is_empty(found.len());
         Ok(())
     }
 
@@ -96,7 +97,7 @@ impl ScriptRunner<'_> {
             let label = self.names.transfer_name(transfer.id);
             self.output.push(output::format_list_line(&label, &balances));
         }
-        self.end_of_list(lines.len());
+        self.note_if_list_is_empty(lines.len());
         Ok(())
     }
 
@@ -186,7 +187,7 @@ impl ScriptRunner<'_> {
         }
     }
 
-    fn end_of_list(&mut self, count: usize) {
+    fn note_if_list_is_empty(&mut self, count: usize) {
         if count == 0 {
             self.output.push("  nothing".to_owned());
         }

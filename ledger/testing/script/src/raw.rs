@@ -9,7 +9,7 @@ use fen_book::{
 };
 
 /// Resolves symbolic timestamps such as `now`.
-pub(crate) struct TimeContext<'a> {
+pub(crate) struct TimestampResolver<'a> {
     /// The ledger's clock before the event.
     pub(crate) now: Timestamp,
     /// Looks up a record's timestamp by name.
@@ -17,39 +17,39 @@ pub(crate) struct TimeContext<'a> {
 }
 
 /// Sets one field of an account opening, either on the account or on the opening itself.
-pub(crate) fn set_opening(
+pub(crate) fn set_account_opening_field(
     opening: &mut AccountOpening,
     field: &str,
     value: &str,
     names: &mut ScriptNames,
-    context: &TimeContext<'_>,
+    context: &TimestampResolver<'_>,
 ) -> Result<(), String> {
     match field {
-        "limit" => opening.limit = Amount::new(number_or_max(value)?),
-        "opening_debit" => opening.opening_debit = Amount::new(number_or_max(value)?),
-        "opening_credit" => opening.opening_credit = Amount::new(number_or_max(value)?),
+        "limit" => opening.limit = Amount::new(parse_number_or_max(value)?),
+        "opening_debit" => opening.opening_debit = Amount::new(parse_number_or_max(value)?),
+        "opening_credit" => opening.opening_credit = Amount::new(parse_number_or_max(value)?),
         "contra_account_id" => opening.contra_account_id = names.account_id(value),
         "transfer_id" => opening.transfer_id = names.transfer_id(value),
         "opening_reserved" => opening.reserved[0] = parse_number(value)?,
-        _ => set_account(&mut opening.account, field, value, names, context)?,
+        _ => set_account_field(&mut opening.account, field, value, names, context)?,
     }
     Ok(())
 }
 
 /// Sets one field of an account.
-fn set_account(
+fn set_account_field(
     account: &mut Account,
     field: &str,
     value: &str,
     names: &mut ScriptNames,
-    context: &TimeContext<'_>,
+    context: &TimestampResolver<'_>,
 ) -> Result<(), String> {
     match field {
         "id" => account.id = names.account_id(value),
-        "debits_pending" => account.debits_pending = Amount::new(number_or_max(value)?),
-        "debits_posted" => account.debits_posted = Amount::new(number_or_max(value)?),
-        "credits_pending" => account.credits_pending = Amount::new(number_or_max(value)?),
-        "credits_posted" => account.credits_posted = Amount::new(number_or_max(value)?),
+        "debits_pending" => account.debits_pending = Amount::new(parse_number_or_max(value)?),
+        "debits_posted" => account.debits_posted = Amount::new(parse_number_or_max(value)?),
+        "credits_pending" => account.credits_pending = Amount::new(parse_number_or_max(value)?),
+        "credits_posted" => account.credits_posted = Amount::new(parse_number_or_max(value)?),
         "user_data_128" => account.user_data_128 = parse_number(value)?,
         "user_data_64" => account.user_data_64 = parse_number(value)?,
         "user_data_32" => account.user_data_32 = parse_number(value)?,
@@ -68,18 +68,18 @@ fn set_account(
 }
 
 /// Sets one field of a transfer.
-pub(crate) fn set_transfer(
+pub(crate) fn set_transfer_field(
     transfer: &mut Transfer,
     field: &str,
     value: &str,
     names: &mut ScriptNames,
-    context: &TimeContext<'_>,
+    context: &TimestampResolver<'_>,
 ) -> Result<(), String> {
     match field {
         "id" => transfer.id = names.transfer_id(value),
         "debit_account_id" => transfer.debit_account_id = names.account_id(value),
         "credit_account_id" => transfer.credit_account_id = names.account_id(value),
-        "amount" => transfer.amount = Amount::new(number_or_max(value)?),
+        "amount" => transfer.amount = Amount::new(parse_number_or_max(value)?),
         "pending_id" => transfer.pending_id = names.transfer_id(value),
         "user_data_128" => transfer.user_data_128 = parse_number(value)?,
         "user_data_64" => transfer.user_data_64 = parse_number(value)?,
@@ -102,7 +102,7 @@ fn parse_number<T: std::str::FromStr>(text: &str) -> Result<T, String> {
     text.parse().map_err(|_| format!("`{text}` is not a number in range"))
 }
 
-fn number_or_max(text: &str) -> Result<u128, String> {
+fn parse_number_or_max(text: &str) -> Result<u128, String> {
     if text == "max" { Ok(u128::MAX) } else { parse_number(text) }
 }
 
@@ -118,7 +118,7 @@ fn parse_flags(text: &str, bits_of: impl Fn(&str) -> Option<u16>) -> Result<u16,
 
 /// Parses a timestamp: "0", "now", "now-5", "now+1", a record's name with an optional offset, a day, or a
 /// plain number.
-fn parse_timestamp_expression(text: &str, context: &TimeContext<'_>) -> Result<Timestamp, String> {
+fn parse_timestamp_expression(text: &str, context: &TimestampResolver<'_>) -> Result<Timestamp, String> {
     if let Ok(number) = text.parse() {
         return Ok(Timestamp::new(number));
     }

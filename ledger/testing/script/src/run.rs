@@ -2,7 +2,7 @@
 
 use crate::Subject;
 use crate::args::ScriptArgs;
-use crate::batch::{ChainTermination, ScriptBatch};
+use crate::batch::{LastEventLinkFlag, ScriptBatch};
 use crate::file::ScriptSection;
 use crate::instructions::ScriptStandingOrders;
 use crate::names::ScriptNames;
@@ -15,7 +15,7 @@ use fen_book::{
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The initial date for a script that does not begin with `day`.
-const FIRST_DAY: &str = "2026-01-01";
+const DEFAULT_START_DATE: &str = "2026-01-01";
 
 /// The result of running a script.
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ pub struct ScriptRun {
 
 /// The kind of event that the last field-by-field line specified.
 #[derive(Clone, Copy)]
-pub(crate) enum LineKind {
+pub(crate) enum RawEventKind {
     Account,
     Transfer,
 }
@@ -51,7 +51,7 @@ pub(crate) struct ScriptRunner<'s> {
     pub(crate) ledgers: BTreeMap<TransferId, LedgerCode>,
     pub(crate) last_account: AccountOpening,
     pub(crate) last_transfer: Transfer,
-    pub(crate) last_kind: Option<LineKind>,
+    pub(crate) last_kind: Option<RawEventKind>,
     /// The currencies of products and loans, by id.
     pub(crate) product_ledgers: BTreeMap<u128, LedgerCode>,
     pub(crate) loan_ledgers: BTreeMap<u128, LedgerCode>,
@@ -65,7 +65,7 @@ pub(crate) struct ScriptRunner<'s> {
 /// Returns the initial time of a script's clock.
 pub(crate) fn initial_time(sections: &[ScriptSection]) -> Timestamp {
     let mut lines = sections.iter().flat_map(|section| &section.lines);
-    let day = lines.find_map(|line| line.strip_prefix("day ")).unwrap_or(FIRST_DAY);
+    let day = lines.find_map(|line| line.strip_prefix("day ")).unwrap_or(DEFAULT_START_DATE);
     time::parse_timestamp(day.trim()).unwrap_or(Timestamp::ZERO)
 }
 
@@ -120,41 +120,41 @@ impl ScriptRunner<'_> {
             "day" => self.advance_to_day(args.next_required("the day")?)?,
             "wait" => self.subject.tick(time::parse_duration_ns(args.next_required("the duration")?)?),
             "open" => self.open(&mut args)?,
-            "limit" => self.limit_line(&mut args)?,
-            "pay" => self.pay_or_pend_line(&mut args, TransferFlags::NONE)?,
-            "pend" => self.pay_or_pend_line(&mut args, TransferFlags::PENDING)?,
+            "limit" => self.execute_limit_line(&mut args)?,
+            "pay" => self.execute_transfer_line(&mut args, TransferFlags::NONE)?,
+            "pend" => self.execute_transfer_line(&mut args, TransferFlags::PENDING)?,
             "post" if args.consume_next_if("chain") => {
-                self.end_chain(&mut args, TransferFlags::POST_PENDING_TRANSFER)?;
+                self.post_or_void_chain(&mut args, TransferFlags::POST_PENDING_TRANSFER)?;
             }
             "void" if args.consume_next_if("chain") => {
-                self.end_chain(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?;
+                self.post_or_void_chain(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?;
             }
-            "post" => self.post_or_void_line(&mut args, TransferFlags::POST_PENDING_TRANSFER)?,
-            "void" => self.post_or_void_line(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?,
+            "post" => self.execute_post_or_void_line(&mut args, TransferFlags::POST_PENDING_TRANSFER)?,
+            "void" => self.execute_post_or_void_line(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?,
             "batch" => self.begin_batch_or_chain(None)?,
             "chain" if args.consume_next_if("open") => {
-                self.begin_batch_or_chain(Some(ChainTermination::Dangling))?;
+                self.begin_batch_or_chain(Some(LastEventLinkFlag::Dangling))?;
             }
-            "chain" => self.begin_batch_or_chain(Some(ChainTermination::End))?,
+            "chain" => self.begin_batch_or_chain(Some(LastEventLinkFlag::End))?,
             "end" => self.end_batch_or_chain()?,
             "account" => {
                 self.last_account = AccountOpening::default();
-                self.raw_event_line(&mut args, LineKind::Account, "account")?;
+                self.execute_raw_event_line(&mut args, RawEventKind::Account, "account")?;
             }
             "transfer" => {
                 self.last_transfer = Transfer::default();
-                self.raw_event_line(&mut args, LineKind::Transfer, "transfer")?;
+                self.execute_raw_event_line(&mut args, RawEventKind::Transfer, "transfer")?;
             }
             "again" => {
                 let kind = self.last_kind.ok_or("`again` needs a preceding `account` or `transfer` line")?;
-                self.raw_event_line(&mut args, kind, "again")?;
+                self.execute_raw_event_line(&mut args, kind, "again")?;
             }
-            verb if self.loan_line(verb, &mut args)? => {}
-            verb if self.agreement_line(verb, &mut args)? => {}
-            verb if self.microfinance_line(verb, &mut args)? => {}
-            verb if self.collections_line(verb, &mut args)? => {}
-            verb if self.deposit_line(verb, &mut args)? => {}
-            verb => self.query_line(verb, &mut args)?,
+            verb if self.execute_loan_line(verb, &mut args)? => {}
+            verb if self.execute_agreement_line(verb, &mut args)? => {}
+            verb if self.execute_microfinance_line(verb, &mut args)? => {}
+            verb if self.execute_collections_line(verb, &mut args)? => {}
+            verb if self.execute_deposit_line(verb, &mut args)? => {}
+            verb => self.execute_query_line(verb, &mut args)?,
         }
         args.finish()
     }

@@ -1,6 +1,6 @@
 //! Groups events into batches and chains, sends them, and reports the results.
 
-use crate::batch::{ChainTermination, OutputFormat, ScriptBatch};
+use crate::batch::{LastEventLinkFlag, OutputFormat, ScriptBatch};
 use crate::output;
 use crate::run::ScriptRunner;
 use fen_book::{
@@ -9,7 +9,7 @@ use fen_book::{
 };
 
 impl ScriptRunner<'_> {
-    pub(crate) fn begin_batch_or_chain(&mut self, chain: Option<ChainTermination>) -> Result<(), String> {
+    pub(crate) fn begin_batch_or_chain(&mut self, chain: Option<LastEventLinkFlag>) -> Result<(), String> {
         match &mut self.batch {
             None => self.batch = Some(ScriptBatch { chain, ..ScriptBatch::default() }),
             Some(batch) if batch.chain.is_none() && chain.is_some() => {
@@ -26,7 +26,7 @@ impl ScriptRunner<'_> {
 
     pub(crate) fn end_batch_or_chain(&mut self) -> Result<(), String> {
         let mut batch = self.batch.take().ok_or("there is no batch or chain to end")?;
-        if batch.chain == Some(ChainTermination::End) {
+        if batch.chain == Some(LastEventLinkFlag::End) {
             if let Some((opening, _)) = batch.accounts.last_mut() {
                 opening.account.flags = opening.account.flags.without(AccountFlags::LINKED);
             }
@@ -104,9 +104,10 @@ impl ScriptRunner<'_> {
                 OutputFormat::Text(name) | OutputFormat::Receipt(name) => {
                     self.format_opening(name, opening, outcome.status)
                 }
-                OutputFormat::Fields(label) => {
-                    Some(output::raw_line(label, &output::opening_status(outcome.status)))
-                }
+                OutputFormat::Fields(label) => Some(output::format_raw_event_result(
+                    label,
+                    &output::format_opening_status(outcome.status),
+                )),
             };
             self.output.extend(line);
         }
@@ -120,7 +121,7 @@ impl ScriptRunner<'_> {
         if status.account != CreateAccountStatus::Created {
             return Some(output::format_labelled_line(
                 name,
-                &format!("refused: {}", output::opening_status(status)),
+                &format!("refused: {}", output::format_opening_status(status)),
             ));
         }
         let transfer = self.names.transfer_name(opening.transfer_id);
@@ -152,7 +153,7 @@ impl ScriptRunner<'_> {
             let status = receipt.outcome.status;
             self.run.transfer_statuses.insert(status);
             let line = match output_style {
-                OutputFormat::Fields(label) => output::raw_line(label, status.name()),
+                OutputFormat::Fields(label) => output::format_raw_event_result(label, status.name()),
                 OutputFormat::Text(label) | OutputFormat::Receipt(label) => {
                     let text = if status == CreateTransferStatus::Created {
                         self.format_created(request, &receipt)
@@ -180,7 +181,7 @@ impl ScriptRunner<'_> {
         self.output.push(output::format_labelled_line(name, &text));
     }
 
-    pub(crate) fn send_chain_end(&mut self, name: &str, end: ChainEnd) {
+    pub(crate) fn send_chain_post_or_void(&mut self, name: &str, end: ChainEnd) {
         let Reply::ChainEnds(outcomes) = self.subject.apply(&Command::EndChains(&[end])) else {
             panic!("expected a reply to a chain end")
         };
@@ -208,7 +209,11 @@ impl ScriptRunner<'_> {
         for (id, balances) in sides {
             if let (Some(balances), Some(account)) = (balances, self.subject.lookup_accounts(&[id])[0]) {
                 text.push_str("; ");
-                text.push_str(&output::balance_after(&self.names.account_name(id), &balances, &account));
+                text.push_str(&output::format_balance_after_transfer(
+                    &self.names.account_name(id),
+                    &balances,
+                    &account,
+                ));
             }
         }
         text

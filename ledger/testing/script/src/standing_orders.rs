@@ -16,7 +16,7 @@ fn parse_business_date(text: &str) -> Result<BusinessDate, String> {
 }
 
 impl ScriptRunner<'_> {
-    pub(crate) fn standing_order(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    pub(crate) fn execute_standing_order_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.next_required("the order's name")?;
         let payer = args.next_required("the payer")?;
         if !args.consume_next_if("->") {
@@ -44,7 +44,7 @@ impl ScriptRunner<'_> {
             given_by: payer.to_owned(),
             cancelled_by: String::new(),
         };
-        let text = self.send_registry_command(&BatchOrder::Instruct(Box::new(instruction.clone())));
+        let text = self.send_standing_order_command(&BatchOrder::Instruct(Box::new(instruction.clone())));
         if text == "created" {
             self.standing_orders.orders.push((instruction, format!("{payer} -> {payee} {amount}")));
         }
@@ -52,7 +52,7 @@ impl ScriptRunner<'_> {
         Ok(())
     }
 
-    fn send_registry_command(&mut self, order: &BatchOrder) -> String {
+    fn send_standing_order_command(&mut self, order: &BatchOrder) -> String {
         let Reply::Batch(reply) = self.subject.apply(&Command::Batch(&order.encode())) else {
             panic!("expected a registry reply")
         };
@@ -68,7 +68,7 @@ impl ScriptRunner<'_> {
     /// Makes the payments due up to the business date.
     pub(crate) fn pay_standing_orders(&mut self, today: BusinessDate) -> Result<(), String> {
         while let Some(day) = self.next_standing_order_date().filter(|day| *day <= today) {
-            self.send_registry_command(&BatchOrder::Begin { day });
+            self.send_standing_order_command(&BatchOrder::Begin { day });
             self.standing_orders.last_paid_on = day;
             let on = Day::from_number(day.get()).unwrap_or(Day::MAX);
             let due = self.standing_orders.orders.iter().filter(|(instruction, _)| instruction.falls_on(day));

@@ -32,7 +32,7 @@ impl Clock for ManualClock {
 }
 
 /// A ledger on an in-memory disk, with fault injection.
-struct FaultyDiskSubject {
+struct CrashingLedgerSubject {
     ledger: Option<Ledger>,
     disk: MemoryDisk,
     manual_clock: Arc<ManualClock>,
@@ -41,7 +41,7 @@ struct FaultyDiskSubject {
     rng: u64,
 }
 
-impl FaultyDiskSubject {
+impl CrashingLedgerSubject {
     fn new(start: Timestamp, seed: u64) -> Self {
         let rng = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1;
         let manual_clock = Arc::new(ManualClock(AtomicU64::new(start.get())));
@@ -63,7 +63,7 @@ impl FaultyDiskSubject {
         self.ledger.as_ref().expect("the ledger is open")
     }
 
-    fn below(&mut self, n: u64) -> u64 {
+    fn random_below(&mut self, n: u64) -> u64 {
         self.rng ^= self.rng << 13;
         self.rng ^= self.rng >> 7;
         self.rng ^= self.rng << 17;
@@ -71,13 +71,13 @@ impl FaultyDiskSubject {
     }
 }
 
-impl Subject for FaultyDiskSubject {
+impl Subject for CrashingLedgerSubject {
     fn between_lines(&mut self) {
-        match self.below(12) {
+        match self.random_below(12) {
             0 => {}
             1 => self.disk.simulate_process_kill(),
             2 => {
-                let seed = self.below(1 << 40);
+                let seed = self.random_below(1 << 40);
                 self.disk.simulate_power_loss(seed);
             }
             _ => return,
@@ -259,7 +259,7 @@ fn on_disk_ledger_matches_golden_output_under_crashes() {
     println!("seeds {seeds:?}");
     for seed in seeds {
         for path in all_scripts() {
-            let open = |start| Box::new(FaultyDiskSubject::new(start, seed)) as Box<dyn Subject>;
+            let open = |start| Box::new(CrashingLedgerSubject::new(start, seed)) as Box<dyn Subject>;
             golden::run_script(&path, MismatchAction::Check, open)
                 .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         }

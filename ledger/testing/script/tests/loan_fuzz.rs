@@ -205,7 +205,7 @@ fn product() -> BoxedStrategy<Value> {
 }
 
 /// Returns the number of cases per run: a small default, or `PROPTEST_CASES` if set.
-fn case_count() -> u32 {
+fn proptest_case_count() -> u32 {
     std::env::var("PROPTEST_CASES").ok().and_then(|text| text.parse().ok()).unwrap_or(96)
 }
 
@@ -277,10 +277,10 @@ impl Fixture {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: case_count(), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: proptest_case_count(), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn arbitrary_lines_preserve_invariants(
+    fn arbitrary_json_loan_commands_preserve_invariants(
         products in prop::collection::vec(product(), 1..3),
         lines in prop::collection::vec(line(), 1..40),
     ) {

@@ -24,7 +24,7 @@ use std::path::Path;
 use std::sync::Arc;
 use zerocopy::IntoBytes;
 
-pub(super) type Fallible<T> = Result<T, Box<dyn Error>>;
+pub(super) type TestResult<T> = Result<T, Box<dyn Error>>;
 
 const CNY: LedgerCode = LedgerCode::new(156);
 const PRODUCT: u128 = 7;
@@ -43,7 +43,7 @@ pub(super) struct Replica {
 }
 
 impl Replica {
-    pub(super) fn open(disk: &MemoryDisk) -> Fallible<Self> {
+    pub(super) fn open(disk: &MemoryDisk) -> TestResult<Self> {
         let (disk, journal_disk): (Arc<dyn Disk>, Arc<dyn Disk>) =
             (Arc::new(disk.clone()), Arc::new(MemoryDisk::new()));
         let store = PageStore::open(disk, Path::new("checkpoint"))?;
@@ -51,20 +51,20 @@ impl Replica {
         Ok(Self { shard, store })
     }
 
-    pub(super) fn apply(&mut self, command: &Command<'_>) -> Fallible<Reply> {
+    pub(super) fn apply(&mut self, command: &Command<'_>) -> TestResult<Reply> {
         let index = LogIndex::new(self.shard.applied().get() + 1);
         let timestamp = self.shard.book().clock().get() + u64::try_from(command.timestamp_count())?.max(1);
         Ok(self.shard.apply(index, command, Timestamp::new(timestamp))?)
     }
 
     /// Writes a checkpoint, during which `meanwhile` runs.
-    pub(super) fn checkpoint(&mut self, meanwhile: impl FnOnce(&mut Self)) -> Fallible<()> {
+    pub(super) fn checkpoint(&mut self, meanwhile: impl FnOnce(&mut Self)) -> TestResult<()> {
         let (header, mut pages) = self.shard.freeze(SegmentNumber::FIRST);
         meanwhile(self);
         while let Some(more) = self.shard.catch_storage_failure(|shard| shard.take_frozen(3))? {
             pages.extend(more);
         }
-        let previous = self.store.hold_current();
+        let previous = self.store.pin_current_generation();
         let mut draft = self.store.begin_draft()?;
         for (id, _) in previous.pages() {
             if Table::OF_OPEN_CHUNK.iter().any(|table| table.number() == id.table) {
@@ -75,12 +75,12 @@ impl Replica {
             draft.put_page(PageId { table: page.table.number(), page: page.page }, &page.bytes)?;
         }
         draft.finish(header.as_bytes())?;
-        self.shard.attach_checkpoint(self.store.hold_current());
+        self.shard.attach_checkpoint(self.store.pin_current_generation());
         Ok(())
     }
 
-    pub(super) fn retire(&mut self) -> Fallible<()> {
-        while self.shard.retire_step()? {}
+    pub(super) fn retire(&mut self) -> TestResult<()> {
+        while self.shard.run_retirement_step()? {}
         Ok(())
     }
 }
@@ -191,7 +191,7 @@ impl Bank {
     }
 
     /// Confirms receivables and assigns a part of each, then retries earlier orders. One in sixteen is due in years.
-    pub(super) fn confirm_claims(&mut self, count: usize) {
+    pub(super) fn confirm_receivables(&mut self, count: usize) {
         let mut orders = Vec::new();
         for _ in 0..count {
             let (receivable_id, id) = (self.new_id(), self.new_id());

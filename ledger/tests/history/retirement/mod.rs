@@ -3,7 +3,7 @@
 
 mod bank;
 
-use bank::{BORROWERS, Bank, Fallible, Replica, borrower, decision};
+use bank::{BORROWERS, Bank, Replica, TestResult, borrower, decision};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::collections::{GroupBy, LoanFilter};
 use fen_book::home::{SLOTS, Slots};
@@ -22,7 +22,7 @@ fn retired_record_count(replica: &Replica) -> usize {
     replica.shard.book().loans().retired_count()
 }
 
-fn assert_same_books(shard: &Shard, reference: &Shard, loans: &[LoanOrder]) {
+fn assert_same_ledger_state(shard: &Shard, reference: &Shard, loans: &[LoanOrder]) {
     let (book, expected) = (shard.book(), reference.book());
     assert_eq!(shard.digest(), reference.digest());
     assert_eq!(shard.audit_sums(), reference.audit_sums());
@@ -58,7 +58,7 @@ fn run_random_scenario(seed: u128) {
     let mut bank = Bank::new(seed, Behaviour::NEWEST);
     for month in 0..12 {
         bank.lend(if month < 6 { 400 } else { 20 });
-        bank.confirm_claims(if month < 6 { 150 } else { 5 });
+        bank.confirm_receivables(if month < 6 { 150 } else { 5 });
         let operations = bank.random_operations(60);
         bank.send(&operations);
         bank.close_days(30);
@@ -73,14 +73,14 @@ fn run_random_scenario(seed: u128) {
             bank.retiring = Replica::open(&bank.disk).unwrap();
             apply(&mut bank.retiring);
         }
-        while bank.retiring.shard.retire_step().unwrap() {
+        while bank.retiring.shard.run_retirement_step().unwrap() {
             let operations = bank.random_operations(2);
             bank.send(&operations);
         }
         let repeated = vec![decision(bank.loans[0].loan_id, borrower(u128::from(month)))];
         bank.apply(&Command::Agreements(&AgreementCommand::Orders(repeated).encode()));
         if month == 7 {
-            assert_same_books(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
+            assert_same_ledger_state(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
         }
     }
     assert!(
@@ -92,7 +92,7 @@ fn run_random_scenario(seed: u128) {
     let (book, expected) = (bank.retiring.shard.book(), bank.reference.shard.book());
     assert!(book.allocated_record_bytes() < expected.allocated_record_bytes() * 3 / 4);
     assert_eq!(book.loans().audit(book.accounts()), Vec::<String>::new());
-    assert_same_books(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
+    assert_same_ledger_state(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
     split(&mut bank, if seed.is_multiple_of(2) { Side::Parent } else { Side::Child });
 }
 
@@ -115,7 +115,7 @@ fn split(bank: &mut Bank, side: Side) {
     bank.retiring.checkpoint(|_| {}).unwrap();
     bank.retiring = Replica::open(&bank.disk).unwrap();
     bank.retiring.shard.serve(&served, &served);
-    assert_same_books(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
+    assert_same_ledger_state(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn retirement_changes_no_status_view_or_digest() {
 }
 
 /// Returns a bank with a checkpoint in which most loans are old enough to be retired.
-fn aged_bank(behaviour: Behaviour) -> Bank {
+fn bank_with_retirable_loans(behaviour: Behaviour) -> Bank {
     let mut bank = Bank::new(9, behaviour);
     bank.lend(700);
     bank.close_days(160);
@@ -135,21 +135,27 @@ fn aged_bank(behaviour: Behaviour) -> Bank {
 
 #[test]
 fn nothing_is_retired_while_an_earlier_release_may_read_the_checkpoint() {
-    let mut bank = aged_bank(Behaviour::new(5));
+    let mut bank = bank_with_retirable_loans(Behaviour::new(5));
     bank.retiring.retire().unwrap();
     bank.retiring.checkpoint(|_| {}).unwrap();
     assert_eq!(retired_record_count(&bank.retiring), 0);
-    assert!(bank.retiring.store.hold_current().pages().all(|(id, _)| id.table != Table::Retirement.number()));
+    assert!(
+        bank.retiring
+            .store
+            .pin_current_generation()
+            .pages()
+            .all(|(id, _)| id.table != Table::Retirement.number())
+    );
 }
 
 #[test]
 fn failure_of_any_disk_call_loses_nothing_and_changes_no_status() {
-    let mut bank = aged_bank(Behaviour::NEWEST);
+    let mut bank = bank_with_retirable_loans(Behaviour::NEWEST);
     let (image, body) = (bank.disk.durable_copy(), bank.random_operations(12).encode());
     let (command, applied) = (Command::Loans(&body), bank.reference.shard.applied());
     let expected = bank.reference.apply(&command).unwrap();
     let digest = bank.reference.shard.digest();
-    let run = |replica: &mut Replica| -> Fallible<()> {
+    let run = |replica: &mut Replica| -> TestResult<()> {
         replica.retire()?;
         if replica.shard.applied() == applied {
             assert_eq!(replica.apply(&command)?, expected);
@@ -180,10 +186,10 @@ fn failure_of_any_disk_call_loses_nothing_and_changes_no_status() {
 
 #[test]
 fn corrupt_retired_page_stops_the_shard_and_is_reported_at_the_next_start() {
-    let mut bank = aged_bank(Behaviour::NEWEST);
+    let mut bank = bank_with_retirable_loans(Behaviour::NEWEST);
     bank.retiring.retire().unwrap();
     bank.retiring.checkpoint(|_| {}).unwrap();
-    let generation = bank.retiring.store.hold_current();
+    let generation = bank.retiring.store.pin_current_generation();
     let pages = Path::new("checkpoint/pages");
     let decisions = PageId { table: Table::DecisionRecords.number(), page: 0 };
     let leaves = generation.pages().map(|(id, _)| id).filter(|id| id.table == Table::RetiredIds.number());

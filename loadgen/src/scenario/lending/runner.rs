@@ -1,6 +1,6 @@
 //! Sets up a lending scenario and runs the one that the plan names.
 
-use super::{LendingRun, LendingTally, background_workload};
+use super::{ExpectedLendingState, LendingRun, background_workload};
 use crate::deployment::{Deployment, RunHost};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{Borrowers, ExpectedLoanTotals};
@@ -30,7 +30,7 @@ pub(in crate::scenario) fn run(
     let borrowers =
         Borrowers { seed: plan.seed, base: plan.account_number_offset(), count: plan.loans, auto_debit };
     let lending = LendingRun { plan, site: &site, borrowers, progress };
-    let mut tally = LendingTally {
+    let mut tally = ExpectedLendingState {
         borrowers: ExpectedLoanTotals::new(borrowers),
         customers: check::ExpectedLedger::new(background_workload(plan)),
         next: 0,

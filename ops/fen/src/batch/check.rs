@@ -3,16 +3,16 @@
 //! Without a ledger, the file is validated on its own. With one (`--data`, `--endpoint`), its accounts and
 //! loans are looked up, and its items are compared with previously submitted files.
 
-use super::check_output::{check_text, format_check_json};
+use super::check_output::{format_check_json, format_check_text};
 use super::location::LedgerWithPaymentFiles;
 use super::{
-    BatchLocation, FileArguments, file_failure, load_processing_rules, progress_bar_for, show_progress,
+    FileArguments, PaymentFilesLocation, file_failure, load_processing_rules, progress_bar_for, show_progress,
 };
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
-use fen_export::Address;
-use fen_workflows::files::{FileEvent, check_offline};
+use fen_export::LedgerAddress;
+use fen_workflows::files::{FileProgressEvent, check_offline};
 use std::path::PathBuf;
 
 /// Validate a file without executing it.
@@ -27,7 +27,7 @@ pub(super) struct Arguments {
     #[command(flatten)]
     file: FileArguments,
     #[command(flatten)]
-    books: Address,
+    books: LedgerAddress,
     /// The directory with earlier payment files [default: batches in the data directory; with --endpoint ./batches].
     #[arg(long, value_name = "DIR")]
     files: Option<PathBuf>,
@@ -39,7 +39,7 @@ impl Arguments {
         if self.books.is_missing() {
             return Ok(None);
         }
-        let location = BatchLocation::from(LedgerArguments::from(self.books.clone()));
+        let location = PaymentFilesLocation::from(LedgerArguments::from(self.books.clone()));
         location.with_files_directory(self.files.clone()).open_existing().map(Some)
     }
 }
@@ -50,7 +50,7 @@ pub(super) fn run(arguments: &Arguments, as_json: bool) -> Result<Exit, Failure>
     let (processing_rules, bank) =
         (load_processing_rules(arguments.file.rules.as_deref())?, arguments.open_ledger_if_given()?);
     let bar = progress_bar_for(path);
-    let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
+    let on_step = |step: FileProgressEvent<'_>| show_progress(&bar, step);
     let check = match &bank {
         Some(bank) => bank.payment_files().with_progress(&on_step).dry_run(
             path,
@@ -61,6 +61,6 @@ pub(super) fn run(arguments: &Arguments, as_json: bool) -> Result<Exit, Failure>
     };
     bar.finish_and_clear();
     let check = check.map_err(|error| file_failure(path, error))?;
-    print_stdout(&if as_json { format_check_json(&check) } else { check_text(path, &check) })?;
+    print_stdout(&if as_json { format_check_json(&check) } else { format_check_text(path, &check) })?;
     Ok(if check.needs_review() { Exit::Rejected } else { Exit::Done })
 }

@@ -1,13 +1,13 @@
 //! The output of `fen batch check` and `submit` about a file, before any of it is executed.
 
-use super::output::format_day_number;
+use super::output::format_day_number_as_date;
 use crate::i18n;
 use crate::print::{count, decimal, plural};
 use data_encoding::HEXLOWER;
 use fen_book::payment_files::BatchState;
 use fen_payments::booking_dates::DateShiftReason;
 use fen_payments::booking_dates::RescheduledItems;
-use fen_payments::file_store::{FileInspection, format_sum};
+use fen_payments::file_store::{FileInspection, format_registry_total};
 use fen_payments::reason::ItemError;
 use fen_payments::repeats::{DuplicateItem, DuplicateReport};
 use fen_payments::values::{currency_code, format_money};
@@ -42,14 +42,14 @@ pub(super) fn format_check_json(check: &FileCheckResult) -> String {
         "transfers": transfers,
         "disbursements": disbursements,
         "repayments": repayments,
-        "sum": format_sum(file, file.sum),
+        "sum": format_registry_total(file, file.sum),
         "currency": currency_code(file.ledger.get()),
         "needs_release": file.needs_release,
-        "first_on": format_day_number(file.first_on.get()),
+        "first_on": format_day_number_as_date(file.first_on.get()),
         "faults": checked.errors,
         "ids_twice": checked.duplicates.len(),
         "named": item_errors_json(&checked.listed_errors),
-        "moved": moved_json(&check.rescheduled),
+        "moved": rescheduled_items_json(&check.rescheduled),
         "repeats": check.repeats.count,
         "repeated": repeated.collect::<Vec<Value>>(),
         "new": check.repeats.new_count,
@@ -63,7 +63,7 @@ pub(super) fn format_check_json(check: &FileCheckResult) -> String {
 }
 
 /// Formats the items that are booked on a different day than the file specifies.
-pub(super) fn moved_json(moved: &[RescheduledItems]) -> Value {
+pub(super) fn rescheduled_items_json(moved: &[RescheduledItems]) -> Value {
     let one = |moved: &RescheduledItems| {
         json!({"stated": moved.requested_on.to_string(), "booked_on": moved.booked_on.map(|day| day.to_string()),
             "items": moved.items, "why": moved.reason.name()})
@@ -72,7 +72,7 @@ pub(super) fn moved_json(moved: &[RescheduledItems]) -> Value {
 }
 
 /// Formats a check result as text.
-pub(super) fn check_text(path: &Path, check: &FileCheckResult) -> String {
+pub(super) fn format_check_text(path: &Path, check: &FileCheckResult) -> String {
     let (checked, file, today) = (&check.inspection.checked, &check.inspection.file, check.today);
     let [transfers, disbursements, repayments] = checked.action_counts;
     let sums: Vec<String> =
@@ -102,22 +102,23 @@ pub(super) fn check_text(path: &Path, check: &FileCheckResult) -> String {
     if file.needs_release {
         push_line(text!("cli-batch-it-needs-approval-by-second-person"));
     }
-    if let Some(day) = format_day_number(file.first_on.get()).filter(|_| file.first_on.get() > today.number())
+    if let Some(day) =
+        format_day_number_as_date(file.first_on.get()).filter(|_| file.first_on.get() > today.number())
     {
         let requested = checked.first_on.unwrap_or(today);
         let reason = if requested <= today { text!("cli-batch-cut-off-has-passed-or-today") } else { "" };
         push_line(&translate!("cli-batch-its-first-items-are-due-on", day, reason));
     }
-    for line in moved_lines(&check.inspection, &check.rescheduled) {
+    for line in rescheduled_item_lines(&check.inspection, &check.rescheduled) {
         push_line(&line);
     }
-    push_errors(
+    append_item_errors(
         &mut push_line,
         checked.errors,
         text!("cli-batch-would-be-rejected-as-invalid"),
         &checked.listed_errors,
     );
-    push_errors(
+    append_item_errors(
         &mut push_line,
         check.rejections.count,
         text!("cli-batch-would-be-rejected-by-ledger"),
@@ -127,7 +128,7 @@ pub(super) fn check_text(path: &Path, check: &FileCheckResult) -> String {
         push_line(&translate!("cli-batch-ids-occur-more-than-once", duplicates = checked.duplicates.len()));
     }
     if check.repeats.count > 0 {
-        push_line(&repeats_text(&check.repeats));
+        push_line(&format_duplicate_payments(&check.repeats));
         push_line(text!("cli-batch-fen-batch-submit-holds-file"));
     }
     if !check.needs_review() {
@@ -136,7 +137,12 @@ pub(super) fn check_text(path: &Path, check: &FileCheckResult) -> String {
     out
 }
 
-fn push_errors(push_line: &mut impl FnMut(&str), total: u64, heading: &str, listed: &[ItemErrorEntry]) {
+fn append_item_errors(
+    push_line: &mut impl FnMut(&str),
+    total: u64,
+    heading: &str,
+    listed: &[ItemErrorEntry],
+) {
     if total == 0 {
         return;
     }
@@ -146,17 +152,17 @@ fn push_errors(push_line: &mut impl FnMut(&str), total: u64, heading: &str, list
             "cli-batch-item-item-id-reason",
             item = position,
             id,
-            reason = i18n::payment_error("", &error.message, error.reason)
+            reason = i18n::render_payment_file_error("", &error.message, error.reason)
         ));
     }
 }
 
 /// Formats the payments that repeat an earlier file, one line per listed item.
-pub(super) fn repeats_text(repeats: &DuplicateReport) -> String {
+pub(super) fn format_duplicate_payments(repeats: &DuplicateReport) -> String {
     let mut out = translate!("cli-batch-paid-by-earlier-file-same-party", repeats = count(repeats.count));
     for repeat in &repeats.samples {
         if repeat.is_changed() {
-            out += &changed_amount_text(repeat);
+            out += &format_changed_amount(repeat);
             continue;
         }
         let (amount, currency) = (format_money(repeat.amount, repeat.ledger), currency_code(repeat.ledger));
@@ -172,7 +178,7 @@ pub(super) fn repeats_text(repeats: &DuplicateReport) -> String {
             earlier_message_id = repeat.earlier_message_id
         );
     }
-    push_remainder(&mut out, repeats.count, repeats.samples.len());
+    append_unlisted_count(&mut out, repeats.count, repeats.samples.len());
     if repeats.changed > 0 {
         out.push_str("\n  ");
         out.push_str(text!("cli-batch-to-correct-amount"));
@@ -181,13 +187,13 @@ pub(super) fn repeats_text(repeats: &DuplicateReport) -> String {
     out.push_str(&if repeats.new_count == 0 {
         translate!("cli-batch-file-has-no-new-items")
     } else {
-        new_items_text(repeats)
+        format_new_items(repeats)
     });
     out
 }
 
 /// Formats the line for an item whose amount differs from the one already paid.
-fn changed_amount_text(repeat: &DuplicateItem) -> String {
+fn format_changed_amount(repeat: &DuplicateItem) -> String {
     let [before, amount] =
         [repeat.earlier_amount, repeat.amount].map(|amount| format_money(amount, repeat.ledger));
     let (position, id, earlier) = (repeat.position, &repeat.id, &repeat.earlier_message_id);
@@ -216,7 +222,7 @@ fn changed_amount_text(repeat: &DuplicateItem) -> String {
 }
 
 /// Formats the items that no earlier file has paid, one line per listed item.
-fn new_items_text(repeats: &DuplicateReport) -> String {
+fn format_new_items(repeats: &DuplicateReport) -> String {
     let total = repeats.new_count;
     let mut out = translate!("cli-batch-total-new", total = count(total));
     for new in &repeats.new_samples {
@@ -229,11 +235,11 @@ fn new_items_text(repeats: &DuplicateReport) -> String {
             currency
         );
     }
-    push_remainder(&mut out, total, repeats.new_samples.len());
+    append_unlisted_count(&mut out, total, repeats.new_samples.len());
     out
 }
 
-fn push_remainder(out: &mut String, total: u64, listed_count: usize) {
+fn append_unlisted_count(out: &mut String, total: u64, listed_count: usize) {
     let rest = total.saturating_sub(u64::try_from(listed_count).unwrap_or(0));
     if rest > 0 {
         *out += &translate_on_new_line!("cli-batch-and-rest-more", rest = count(rest));
@@ -241,18 +247,18 @@ fn push_remainder(out: &mut String, total: u64, listed_count: usize) {
 }
 
 /// Formats which items are skipped and which are paid when earlier files have paid part of a file.
-pub(super) fn skipped_text(repeats: &DuplicateReport) -> String {
+pub(super) fn format_skipped_duplicates(repeats: &DuplicateReport) -> String {
     let skipped =
         plural(repeats.count, text!("cli-batch-item-is-skipped"), text!("cli-batch-items-are-skipped"));
     let mut out = format!("{} {}", count(repeats.count), skipped);
-    out.extend(repeats.samples.iter().filter(|repeat| repeat.is_changed()).map(changed_amount_text));
+    out.extend(repeats.samples.iter().filter(|repeat| repeat.is_changed()).map(format_changed_amount));
     if repeats.changed > 0 {
         out = format!("{out}\n  {}", text!("cli-batch-to-correct-amount"));
     }
-    format!("{out}\n{}\n", new_items_text(repeats))
+    format!("{out}\n{}\n", format_new_items(repeats))
 }
 
-fn moved_lines(validated: &FileInspection, moved: &[RescheduledItems]) -> Vec<String> {
+fn rescheduled_item_lines(validated: &FileInspection, moved: &[RescheduledItems]) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(day) = validated.starts_on {
         lines.push(translate!("cli-batch-ledger-has-no-business-date-yet", day));
@@ -281,6 +287,6 @@ fn moved_lines(validated: &FileInspection, moved: &[RescheduledItems]) -> Vec<St
 }
 
 /// Formats the items that are booked on a different day than the file specifies, one line per group.
-pub(super) fn moved_text(validated: &FileInspection, moved: &[RescheduledItems]) -> String {
-    moved_lines(validated, moved).iter().fold(String::new(), |out, line| out + line + "\n")
+pub(super) fn format_rescheduled_items(validated: &FileInspection, moved: &[RescheduledItems]) -> String {
+    rescheduled_item_lines(validated, moved).iter().fold(String::new(), |out, line| out + line + "\n")
 }

@@ -3,8 +3,8 @@
 //! The data that proves that each payment was executed once is retained, here and in the ledger: ids,
 //! accounts and amounts.
 
-use super::location::BatchLocation;
-use super::{entry_failure, find_batch_entry};
+use super::location::PaymentFilesLocation;
+use super::{find_batch_entry, registered_file_failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_workflows::files::EraseRemittanceTextsResult;
@@ -27,7 +27,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "NAME")]
     initiator: Option<String>,
     #[command(flatten)]
-    place: BatchLocation,
+    place: PaymentFilesLocation,
 }
 
 /// Runs the command.
@@ -42,8 +42,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         .with_help(text!("cli-batch-erase-it-once-fen-batch-status-shows")));
     }
     let erased = bank.payment_files().erase_remittance_texts(&entry, arguments.item.as_deref());
-    let erased = erased.map_err(|error| entry_failure(&entry, error))?;
-    print_erased(
+    let erased = erased.map_err(|error| registered_file_failure(&entry, error))?;
+    print_erasure_result(
         &erased,
         ("message_id", &arguments.message_id),
         text!("cli-batch-file-has-no-such-payment"),
@@ -52,7 +52,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Prints the result of erasing the texts of the named file or instruction.
-pub(super) fn print_erased(
+pub(super) fn print_erasure_result(
     erased: &EraseRemittanceTextsResult,
     (field, name): (&str, &str),
     not_found_message: &str,

@@ -40,7 +40,7 @@ pub(super) struct Arguments {
 
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let bank = arguments.books.open_with_files(None)?;
+    let bank = arguments.books.open_with_payment_files(None)?;
     let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     let item = PaymentItem { end_to_end_id: arguments.end_to_end_id.clone(), ..PaymentItem::default() };
     if item.id_in_file().is_none() {

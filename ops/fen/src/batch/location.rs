@@ -1,6 +1,6 @@
 //! The destination of a file: the ledger that receives its items, and the directory in which it is stored.
 
-use crate::books::{LedgerArguments, cluster_for_long_work};
+use crate::books::{LedgerArguments, connect_for_long_job};
 use crate::errors::{open, open_existing};
 use crate::exit::Failure;
 use crate::print::shell_quote;
@@ -17,7 +17,7 @@ pub(super) const DEFAULT_PAYMENT_FILES_DIR: &str = "batches";
 
 /// The location of the ledger and its payment files.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct BatchLocation {
+pub(crate) struct PaymentFilesLocation {
     #[command(flatten)]
     at: LedgerArguments,
     /// The directory with payment files and their results [default: batches in the data directory; with --endpoint ./batches].
@@ -56,25 +56,30 @@ impl LedgerWithPaymentFiles {
 
 impl LedgerArguments {
     /// Opens an existing ledger and the payer-supplied texts of its payment files.
-    pub(crate) fn open_with_texts(&self) -> Result<(Arc<dyn Connection>, RemittanceStore), Failure> {
+    pub(crate) fn open_with_remittance_store(
+        &self,
+    ) -> Result<(Arc<dyn Connection>, RemittanceStore), Failure> {
         let bank = LedgerWithPaymentFiles::with_default_directory(self.open()?, self.data_directory());
         let texts = bank.payment_files().remittance_store();
         Ok((bank.books, texts))
     }
 
     /// Opens an existing ledger with its payment files.
-    pub(crate) fn open_with_files(&self, files: Option<PathBuf>) -> Result<LedgerWithPaymentFiles, Failure> {
-        BatchLocation::from(self.clone()).with_files_directory(files).open_existing()
+    pub(crate) fn open_with_payment_files(
+        &self,
+        files: Option<PathBuf>,
+    ) -> Result<LedgerWithPaymentFiles, Failure> {
+        PaymentFilesLocation::from(self.clone()).with_files_directory(files).open_existing()
     }
 }
 
-impl From<LedgerArguments> for BatchLocation {
+impl From<LedgerArguments> for PaymentFilesLocation {
     fn from(at: LedgerArguments) -> Self {
         Self { at, files: None }
     }
 }
 
-impl BatchLocation {
+impl PaymentFilesLocation {
     /// Overrides the directory of payment files.
     pub(crate) fn with_files_directory(self, files: Option<PathBuf>) -> Self {
         Self { files, ..self }
@@ -92,7 +97,7 @@ impl BatchLocation {
 
     /// Returns whether other processes may execute files concurrently. A data directory is opened
     /// exclusively.
-    pub(crate) fn is_shared(&self) -> bool {
+    pub(crate) fn allows_concurrent_runs(&self) -> bool {
         self.at.data_directory().is_none()
     }
 
@@ -103,7 +108,7 @@ impl BatchLocation {
         let books: Arc<dyn Connection> = match self.at.location() {
             crate::books::LedgerLocation::Directory(data) => Arc::new(open(data)?),
             crate::books::LedgerLocation::Cluster(connect) => {
-                Arc::new(cluster_for_long_work(&connect)?.in_order())
+                Arc::new(connect_for_long_job(&connect)?.in_order())
             }
         };
         let default_bank = LedgerWithPaymentFiles::with_default_directory(books, self.at.data_directory());

@@ -4,7 +4,7 @@ use crate::print::{Column, count, render_table as print_table, shell_quote};
 use data_encoding::HEXLOWER;
 use fen_book::Timestamp;
 use fen_book::payment_files::{BatchEntry, BatchFile, BatchProgress, BatchState, PAUSE_NANOSECONDS};
-use fen_payments::file_store::format_sum;
+use fen_payments::file_store::format_registry_total;
 use fen_payments::run::RunResult;
 use fen_payments::values::currency_code;
 use fen_terms::Day;
@@ -12,12 +12,12 @@ use serde_json::{Value, json};
 use std::fmt::Write as _;
 use std::time::Duration;
 
-pub(super) fn format_day_number(number: i32) -> Option<String> {
+pub(super) fn format_day_number_as_date(number: i32) -> Option<String> {
     Day::from_number(number).filter(|_| number != 0).map(|day| day.to_string())
 }
 
 /// Formats one file as a JSON object.
-fn entry_json(entry: &BatchEntry) -> Value {
+fn payment_file_json(entry: &BatchEntry) -> Value {
     let file = &entry.file;
     json!({
         "message_id": file.message_id,
@@ -25,13 +25,13 @@ fn entry_json(entry: &BatchEntry) -> Value {
         "format": file.format,
         "state": entry.state.name(),
         "items": file.items,
-        "sum": format_sum(file, file.sum),
+        "sum": format_registry_total(file, file.sum),
         "currency": currency_code(file.ledger.get()),
         "position": entry.progress.position,
         "taken": entry.progress.taken,
-        "taken_sum": format_sum(file, entry.progress.taken_sum),
+        "taken_sum": format_registry_total(file, entry.progress.taken_sum),
         "refused": entry.progress.refused,
-        "next_on": if entry.state == BatchState::Waits { format_day_number(entry.next_on.get()) } else { None },
+        "next_on": if entry.state == BatchState::Waits { format_day_number_as_date(entry.next_on.get()) } else { None },
         "submitted_by": file.submitted_by,
         "released_by": entry.released_by,
         "cancelled_by": entry.cancelled_by,
@@ -64,7 +64,7 @@ fn format_file_total(file: &BatchFile) -> String {
     if ledger == 0 {
         String::new()
     } else {
-        format!("{} {}", format_sum(file, file.sum), currency_code(ledger))
+        format!("{} {}", format_registry_total(file, file.sum), currency_code(ledger))
     }
 }
 
@@ -73,13 +73,13 @@ pub(super) fn format_amount_paid(file: &BatchFile, progress: &BatchProgress) -> 
     if file.ledger.is_zero() {
         return translate!("cli-batch-no-total");
     }
-    format!("{} {}", format_sum(file, progress.taken_sum), currency_code(file.ledger.get()))
+    format!("{} {}", format_registry_total(file, progress.taken_sum), currency_code(file.ledger.get()))
 }
 
 /// Formats files as one JSON object per line.
 pub(super) fn format_json_lines(entries: &[BatchEntry]) -> String {
     entries.iter().fold(String::new(), |mut out, file_entry| {
-        writeln!(out, "{}", entry_json(file_entry)).expect("writing to a string cannot fail");
+        writeln!(out, "{}", payment_file_json(file_entry)).expect("writing to a string cannot fail");
         out
     })
 }
@@ -143,7 +143,7 @@ fn format_batch_state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
             translate!("cli-batch-reserved-posted-up-to", position = count(entry.progress.position))
         }
         BatchState::Voids => translate!("cli-batch-voided-up-to", position = count(entry.progress.position)),
-        BatchState::Waits => format_day_number(entry.next_on.get()).map_or_else(
+        BatchState::Waits => format_day_number_as_date(entry.next_on.get()).map_or_else(
             || translate!("cli-batch-waits"),
             |day| translate!("cli-batch-scheduled-for-day", day),
         ),
@@ -155,13 +155,13 @@ fn format_batch_state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
 }
 
 /// Formats a file's state after a run as a JSON object.
-pub(super) fn format_run_as_json(
+pub(super) fn format_file_run_json(
     current: &BatchEntry,
     outcome: Option<&RunResult>,
     seconds: f64,
     moved: Option<Value>,
 ) -> String {
-    let mut object = entry_json(current);
+    let mut object = payment_file_json(current);
     object["seconds"] = json!((seconds * 1_000.0).round() / 1_000.0);
     object["looked_at"] = json!(outcome.map_or(0, |outcome| outcome.progress.position));
     if let Some(moved) = moved {
@@ -171,7 +171,7 @@ pub(super) fn format_run_as_json(
 }
 
 /// Formats a file's state after a run as text. `books` holds the arguments that identify the ledger.
-pub(super) fn format_run_summary(
+pub(super) fn format_file_run_summary(
     current: &BatchEntry,
     outcome: Option<&RunResult>,
     seconds: f64,

@@ -1,8 +1,10 @@
 //! `fen batch standing`: customers' recurring payments. Instructions are submitted as the items of a payment
 //! file in any format; `fen day-end run` executes each on its due days, as an item of that day's file.
 
-use super::erase::print_erased;
-use super::{BatchLocation, file_failure, load_processing_rules, payment_files_failure, show_progress};
+use super::erase::print_erasure_result;
+use super::{
+    PaymentFilesLocation, file_failure, load_processing_rules, payment_files_failure, show_progress,
+};
 use crate::argument_error::ArgumentError;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
@@ -14,7 +16,7 @@ use fen_book::payment_files::Instruction;
 use fen_payments::texts::RemittanceStore;
 use fen_payments::values::{currency_code, format_id, format_money};
 use fen_terms::{Day, Period, PeriodUnit};
-use fen_workflows::files::{FileEvent, PaymentFilesError, Recurrence};
+use fen_workflows::files::{FileProgressEvent, PaymentFilesError, Recurrence};
 use indicatif::ProgressBar;
 use serde_json::json;
 use std::fmt::Write as _;
@@ -50,7 +52,7 @@ enum StandingInstructionCommand {
   fen batch standing list --data ./books")]
     List {
         #[command(flatten)]
-        place: BatchLocation,
+        place: PaymentFilesLocation,
     },
     /// Cancel a standing instruction from the next business date on
     #[command(after_help = "Example:
@@ -62,7 +64,7 @@ enum StandingInstructionCommand {
         #[arg(long, value_name = "NAME", value_parser = user_name_parser())]
         by: String,
         #[command(flatten)]
-        place: BatchLocation,
+        place: PaymentFilesLocation,
     },
     /// Erase names and remittance information of a standing instruction
     #[command(after_help = "Example:
@@ -73,7 +75,7 @@ Payments already made keep their texts. Erase those per day: fen batch erase STA
         /// The instruction's name: its item's id in the file.
         name: String,
         #[command(flatten)]
-        place: BatchLocation,
+        place: PaymentFilesLocation,
     },
 }
 
@@ -97,7 +99,7 @@ struct CreateInstructionArguments {
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = user_name_parser())]
     by: String,
     #[command(flatten)]
-    place: BatchLocation,
+    place: PaymentFilesLocation,
 }
 
 const PERIOD_UNIT_NAMES: [(&str, PeriodUnit); 3] =
@@ -155,7 +157,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             Ok(Exit::Done)
         }
         StandingInstructionCommand::Cancel { name, by, place: location } => {
-            let status = location.open_existing()?.payment_files().cancel_standing(name, by);
+            let status = location.open_existing()?.payment_files().cancel_standing_instruction(name, by);
             if let Err(PaymentFilesError::Rejected(status)) = &status {
                 let rejected = Failure::rejected(translate!(
                     "cli-batch-was-not-cancelled",
@@ -178,9 +180,9 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let erased = location
                 .open_existing()?
                 .payment_files()
-                .erase_standing(name)
+                .erase_instruction_texts(name)
                 .map_err(payment_files_failure)?;
-            print_erased(
+            print_erasure_result(
                 &erased,
                 ("name", name),
                 text!("cli-batch-no-texts-are-stored-for-such-instruction"),
@@ -201,9 +203,12 @@ fn create(arguments: &CreateInstructionArguments, json: bool) -> Result<Exit, Fa
         by: arguments.by.clone(),
     };
     let bar = ProgressBar::hidden();
-    let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
-    let result =
-        bank.payment_files().with_progress(&on_step).create_standing(path, &processing_rules, &recurring);
+    let on_step = |step: FileProgressEvent<'_>| show_progress(&bar, step);
+    let result = bank.payment_files().with_progress(&on_step).create_standing_instructions(
+        path,
+        &processing_rules,
+        &recurring,
+    );
     bar.finish_and_clear();
     let summary = result.map_err(|error| file_failure(path, error))?;
     let text = if json {
@@ -229,7 +234,7 @@ fn create(arguments: &CreateInstructionArguments, json: bool) -> Result<Exit, Fa
 
 /// Returns the payer's remittance information or reference.
 fn remittance_text(instruction: &Instruction, texts: &mut RemittanceStore) -> String {
-    let payer_texts = texts.texts_for_instruction(&instruction.name).unwrap_or_default().texts;
+    let payer_texts = texts.remittance_for_instruction(&instruction.name).unwrap_or_default().texts;
     if payer_texts.remittance.is_empty() { payer_texts.reference } else { payer_texts.remittance.join(" ") }
 }
 

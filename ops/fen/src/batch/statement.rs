@@ -18,7 +18,7 @@ use fen_workflows::files::{now, utc_now};
 use std::path::PathBuf;
 
 /// Number of entries read per request.
-const PAGE_ENTRIES: u32 = 4_096;
+const ENTRIES_PER_PAGE: u32 = 4_096;
 
 /// Write an account statement (camt.053) or a debit and credit notification (camt.054).
 #[derive(Args, Debug)]
@@ -78,9 +78,9 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         period: statement::booking_period(from, to),
         direction: Direction::OldestFirst,
         after: None,
-        limit: PAGE_ENTRIES,
+        limit: ENTRIES_PER_PAGE,
     };
-    let bank = arguments.books.open_with_files(arguments.files.clone())?;
+    let bank = arguments.books.open_with_payment_files(arguments.files.clone())?;
     // Before its first business date, a ledger uses the UTC calendar date.
     let today = bank
         .payment_files()

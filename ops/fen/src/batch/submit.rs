@@ -3,10 +3,12 @@
 //! A file that repeats payments of an earlier file is held: nothing is executed until the command is rerun
 //! with `--confirm-repeats`. A file that is already registered resumes without confirmation.
 
-use super::check_output::{moved_json, moved_text, repeats_text, skipped_text};
+use super::check_output::{
+    format_duplicate_payments, format_rescheduled_items, format_skipped_duplicates, rescheduled_items_json,
+};
 use super::{
-    BatchLocation, FileArguments, ResultFormat, entry_failure, execute_file, file_failure,
-    load_processing_rules, progress_bar_for, show_progress, write_atomically, write_result,
+    FileArguments, PaymentFilesLocation, ResultFormat, execute_file, file_failure, load_processing_rules,
+    progress_bar_for, registered_file_failure, show_progress, write_atomically, write_result,
 };
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
@@ -16,7 +18,7 @@ use fen_payments::file_store::FileStoreError;
 use fen_payments::reason::{FileError, Reason};
 use fen_payments::repeats::DuplicateReport;
 use fen_payments::report::status_report;
-use fen_workflows::files::{DuplicatePolicy, FileEvent, LoadedRules, PaymentFilesError, utc_now};
+use fen_workflows::files::{DuplicatePolicy, FileProgressEvent, LoadedRules, PaymentFilesError, utc_now};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
@@ -31,7 +33,7 @@ pub(super) struct Arguments {
     #[command(flatten)]
     file: FileArguments,
     #[command(flatten)]
-    place: BatchLocation,
+    place: PaymentFilesLocation,
     /// The person who submits it. Another person may have to approve it.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = user_name_parser())]
     by: String,
@@ -52,14 +54,14 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let processing_rules = load_processing_rules(arguments.file.rules.as_deref())?;
     let bank = arguments.place.open()?;
     let bar = progress_bar_for(path);
-    let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
+    let on_step = |step: FileProgressEvent<'_>| show_progress(&bar, step);
     let (files, by) = (bank.payment_files().with_progress(&on_step), (&*arguments.by, message_id.as_deref()));
     let on_repeats = match (arguments.confirm_repeats, arguments.only_new) {
         (true, _) => DuplicatePolicy::PayAgain,
         (false, true) => DuplicatePolicy::PayOnlyNew,
         (false, false) => DuplicatePolicy::Hold,
     };
-    let registered = files.submit_with_findings(path, &processing_rules, by, on_repeats);
+    let registered = files.submit_with_check_result(path, &processing_rules, by, on_repeats);
     bar.finish_and_clear();
     // Even if no item is new, an amount may differ from the one already paid, which must be reported.
     let registered = registered.map_err(|error| {
@@ -89,13 +91,17 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     };
     let (validated, moved) = (&registered.inspection, &registered.rescheduled);
     if registered.is_new && !json && (!moved.is_empty() || validated.starts_on.is_some()) {
-        print_stdout(&moved_text(validated, moved))?;
+        print_stdout(&format_rescheduled_items(validated, moved))?;
     }
     if registered.skipped.new_count > 0 && !json {
-        print_stdout(&skipped_text(&registered.skipped))?;
+        print_stdout(&format_skipped_duplicates(&registered.skipped))?;
     }
-    let mut exit =
-        execute_file(&bank, &registered.entry, json, registered.is_new.then(|| moved_json(moved)))?;
+    let mut exit = execute_file(
+        &bank,
+        &registered.entry,
+        json,
+        registered.is_new.then(|| rescheduled_items_json(moved)),
+    )?;
     // Items skipped as already paid do not count as rejections, but a changed amount needs attention.
     let only_skipped_repeats = || {
         registered.skipped.changed == 0
@@ -107,28 +113,29 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         exit = Exit::Done;
     }
     if let Some(report) = &arguments.report {
-        let entry =
-            files.reload_entry(&registered.entry).map_err(|error| entry_failure(&registered.entry, error))?;
+        let entry = files
+            .reload_entry(&registered.entry)
+            .map_err(|error| registered_file_failure(&registered.entry, error))?;
         write_result(&bank, &entry, ResultFormat::StatusReport, Some(report))?;
     }
     Ok(exit)
 }
 
 /// Returns the error for a file that is held because it repeats earlier payments.
-pub(super) fn held_for_repeats(repeats: &DuplicateReport) -> FileError {
+pub(super) fn duplicate_payments_error(repeats: &DuplicateReport) -> FileError {
     let remedy = if repeats.new_count == 0 {
         text!("cli-batch-nothing-was-executed-to")
     } else {
         text!("cli-batch-nothing-was-executed-resubmit")
     };
-    FileError::with_reason(Reason::Duplicate, "", repeats_text(repeats)).with_help(remedy)
+    FileError::with_reason(Reason::Duplicate, "", format_duplicate_payments(repeats)).with_help(remedy)
 }
 
 /// Returns the rejection for a file that was not registered, including when it could not be compared with
 /// earlier files.
 fn file_rejection(error: &PaymentFilesError) -> Option<FileError> {
     match error {
-        PaymentFilesError::Repeats(repeats) => Some(held_for_repeats(repeats)),
+        PaymentFilesError::Repeats(repeats) => Some(duplicate_payments_error(repeats)),
         PaymentFilesError::Stopped(error) => Some(
             FileError::with_reason(
                 Reason::Narrative,

@@ -33,7 +33,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     };
     let bar = StepProgress::default();
     let report = aging::run(&plan, &bar);
-    bar.clear_bar();
+    bar.clear_progress_bar();
     let report = report.map_err(|error| load_error_to_failure(&error))?;
     if json {
         let line = serde_json::to_string(&report)

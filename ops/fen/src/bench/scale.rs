@@ -1,6 +1,6 @@
 //! `fen bench scale`: its options and its output. The benchmark is implemented in `fen_loadgen::scale`.
 
-use super::{Arguments, StepProgress, load_error_to_failure, write_page};
+use super::{Arguments, StepProgress, load_error_to_failure, write_html_report};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::{Args, ValueEnum};
 use fen_loadgen::scale::{self, CapMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
@@ -132,7 +132,7 @@ pub(super) fn run(arguments: &Arguments, program: &Path, json: bool) -> Result<E
     }
     let bar = StepProgress::default();
     let report = scale::run(&build_scale_plan(arguments), program, &bar);
-    bar.clear_bar();
+    bar.clear_progress_bar();
     let report = report.map_err(|error| load_error_to_failure(&error))?;
     if json {
         let line = serde_json::to_string(&report)
@@ -141,6 +141,6 @@ pub(super) fn run(arguments: &Arguments, program: &Path, json: bool) -> Result<E
     } else {
         print_stdout(&report.to_string())?;
     }
-    write_page(arguments.report.as_deref(), || report.render_html_page())?;
+    write_html_report(arguments.report.as_deref(), || report.render_html_page())?;
     Ok(if report.verified { Exit::Done } else { Exit::Rejected })
 }

@@ -1,7 +1,7 @@
 //! `fen cluster archive`: shows which points in time the log archive can restore, and which of its files can
 //! be deleted.
 
-use super::backup::{KeyArguments, backup_error};
+use super::backup::{BackupKeyArguments, backup_error};
 use crate::exit::{Failure, print_stdout};
 use crate::print::{count, plural};
 use clap::Args;
@@ -28,11 +28,11 @@ pub(super) struct LogArchiveArguments {
     #[arg(long)]
     remove: bool,
     #[command(flatten)]
-    keys: KeyArguments,
+    keys: BackupKeyArguments,
 }
 
 /// Runs the command.
-pub(super) fn show_restorable_span(options: &LogArchiveArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn show_restorable_time_range(options: &LogArchiveArguments, json: bool) -> Result<(), Failure> {
     let span = backup::find_restorable_span(
         options.keys.backup_dir(&options.folder)?,
         &options.logs,

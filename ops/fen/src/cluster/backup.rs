@@ -16,7 +16,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The keys of encrypted backups.
 #[derive(Args, Debug)]
-pub(super) struct KeyArguments {
+pub(super) struct BackupKeyArguments {
     /// Encrypt or decrypt the backup with the key in this file: 64 hexadecimal digits. Older keys can follow on further lines.
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
@@ -25,14 +25,15 @@ pub(super) struct KeyArguments {
     key_command: Option<String>,
 }
 
-impl KeyArguments {
+impl BackupKeyArguments {
     /// Returns the backup directory with the specified encryption keys.
     pub(super) fn backup_dir(&self, path: &Path) -> Result<BackupDirectory, Failure> {
         let keys = match (&self.key, &self.key_command) {
             (Some(file), _) => Some(Keys::from_file(file)),
             (None, Some(command)) => Some(Keys::from_command(command)),
             (None, None) if fen_objects::is_url(path) => {
-                let keys = fen_objects::open_bucket(path).and_then(|_bucket| fen_objects::required_keys());
+                let keys =
+                    fen_objects::open_bucket(path).and_then(|_bucket| fen_objects::required_archive_keys());
                 Some(Ok(keys.map_err(|error| Failure::usage(format!("{}: {error}", path.display())))?))
             }
             (None, None) => None,
@@ -58,7 +59,7 @@ pub(super) struct ClusterBackupArguments {
     #[arg(long)]
     check: bool,
     #[command(flatten)]
-    keys: KeyArguments,
+    keys: BackupKeyArguments,
     #[command(flatten)]
     reach: ClusterArgs,
 }
@@ -96,7 +97,7 @@ pub(super) struct ClusterRestoreArguments {
     #[arg(long, value_name = "ID")]
     node: Option<u64>,
     #[command(flatten)]
-    keys: KeyArguments,
+    keys: BackupKeyArguments,
 }
 
 /// Returns the requested point in time and the location of the log archive.
@@ -124,7 +125,7 @@ pub(super) fn backup_error(error: BackupError) -> Failure {
 
 /// Notifies every node of a backup, so that alerts can track its age. The backup is valid regardless: a node
 /// that is down learns of the next one.
-async fn notify_nodes(reach: &ClusterArgs, is_checked: bool) -> Result<(), Failure> {
+async fn notify_nodes_of_backup(reach: &ClusterArgs, is_checked: bool) -> Result<(), Failure> {
     let at_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since_epoch| since_epoch.as_millis());
     let at_ms = u64::try_from(at_ms).unwrap_or(u64::MAX);
     let nodes = reach.create_client()?.status().await.map_err(client_failure)?.nodes;
@@ -137,7 +138,7 @@ async fn notify_nodes(reach: &ClusterArgs, is_checked: bool) -> Result<(), Failu
 
 /// Runs `fen cluster backup`.
 pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<(), Failure> {
-    let bar = progress::bytes_bar("backup", 0);
+    let bar = progress::bytes_progress_bar("backup", 0);
     let on_progress = |progress: BackupProgress| {
         bar.set_length(progress.bytes);
         bar.set_position(progress.bytes_done);
@@ -152,7 +153,7 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
     bar.finish_and_clear();
     // Corrupt files of earlier backups are reported below and do not affect this backup.
     let is_verified = result.is_checked && result.errors.is_empty();
-    let notified = block_on(notify_nodes(&options.reach, is_verified));
+    let notified = block_on(notify_nodes_of_backup(&options.reach, is_verified));
     if let Err(error) = notified {
         eprintln!("fen: the backup is complete, but no node could be notified: {error}");
     }
@@ -205,7 +206,7 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
 pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(), Failure> {
     let configs = options.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
     let configs = configs.map_err(Failure::usage)?;
-    let bar = progress::bytes_bar("restore", 0);
+    let bar = progress::bytes_progress_bar("restore", 0);
     let on_progress = |progress: BackupProgress| {
         bar.set_length(progress.bytes);
         bar.set_position(progress.bytes_done);

@@ -25,7 +25,7 @@ pub(super) struct IssueCertificateArguments {
     #[arg(long, value_name = "DIR")]
     authority: PathBuf,
     /// How many days the certificates are valid.
-    #[arg(long, value_name = "N", default_value_t = fen_net::CERTIFICATE_DAYS, value_parser = clap::value_parser!(u16).range(1..=3650))]
+    #[arg(long, value_name = "N", default_value_t = fen_net::CERTIFICATE_VALIDITY_DAYS, value_parser = clap::value_parser!(u16).range(1..=3650))]
     days: u16,
     /// Issue a client certificate with this name, into a directory of this name for --certificates.
     #[arg(long, value_name = "NAME", value_delimiter = ',', required_unless_present_any = ["configs", "nodes"])]

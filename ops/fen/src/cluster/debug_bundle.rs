@@ -40,7 +40,7 @@ struct BundleContents {
 }
 
 impl BundleContents {
-    fn add_file_result(&mut self, path: String, result: Result<String, ClientError>) {
+    fn add_file_or_note_error(&mut self, path: String, result: Result<String, ClientError>) {
         match result {
             Ok(text) => self.files.push((path, text)),
             Err(error) => self.missing.push(format!("{path}: {error}")),
@@ -80,10 +80,10 @@ fn write(path: &Path, text: &str) -> std::io::Result<()> {
 }
 
 async fn collect_bundle(arguments: &DebugBundleArguments) -> Result<BundleContents, Failure> {
-    let (overview, findings) = status::fetch_with_findings(&arguments.reach).await?;
-    let summary = without_descriptions(status::cluster_status_json(&overview, &findings));
+    let (overview, findings) = status::fetch_status_and_health_findings(&arguments.reach).await?;
+    let summary = redact_free_text(status::cluster_status_json(&overview, &findings));
     let mut contents = BundleContents::default();
-    contents.add_file_result("status.json".to_owned(), Ok(format!("{summary:#}\n")));
+    contents.add_file_or_note_error("status.json".to_owned(), Ok(format!("{summary:#}\n")));
     let mut nodes: Vec<(u64, ClusterArgs)> = (overview.reply.nodes.iter())
         .map(|node| (node.id, arguments.reach.with_endpoints(&node.client_address)))
         .collect();
@@ -91,7 +91,8 @@ async fn collect_bundle(arguments: &DebugBundleArguments) -> Result<BundleConten
         // The node belongs to no cluster yet.
         nodes.push((overview.reply.node, arguments.reach.clone()));
     }
-    let requests = nodes.iter().map(|(node, reach)| collect_node(*node, reach, arguments.cpu_profile));
+    let requests =
+        nodes.iter().map(|(node, reach)| collect_node_diagnostics(*node, reach, arguments.cpu_profile));
     for result in join_all(requests).await {
         let part = result?;
         contents.files.extend(part.files);
@@ -101,7 +102,7 @@ async fn collect_bundle(arguments: &DebugBundleArguments) -> Result<BundleConten
 }
 
 /// Removes the free text that nodes report from the status.
-fn without_descriptions(mut summary: Value) -> Value {
+fn redact_free_text(mut summary: Value) -> Value {
     fn remove(value: &mut Value) {
         if let Value::Object(object) = value {
             object.retain(|key, _| !["troubles", "reason", "fault"].contains(&key.as_str()));
@@ -114,7 +115,7 @@ fn without_descriptions(mut summary: Value) -> Value {
     summary
 }
 
-async fn collect_node(
+async fn collect_node_diagnostics(
     node: u64,
     reach: &ClusterArgs,
     profile_seconds: Option<u64>,
@@ -127,24 +128,28 @@ async fn collect_node(
     let mut contents = BundleContents::default();
     let reply = client()?.status().await;
     let is_responsive = reply.is_ok();
-    contents.add_file_result(path("raft.json"), reply.map(|reply| format!("{:#}\n", raft_state(&reply))));
+    contents
+        .add_file_or_note_error(path("raft.json"), reply.map(|reply| format!("{:#}\n", raft_state(&reply))));
     if !is_responsive {
         return Ok(contents);
     }
     match client()?.diagnostics().await {
         Ok(reply) => {
             let lines = reply["log"].as_array().into_iter().flatten().filter_map(Value::as_str);
-            contents.add_file_result(path("log.jsonl"), Ok(lines.flat_map(|line| [line, "\n"]).collect()));
-            contents.add_file_result(path("config.json"), Ok(format!("{:#}\n", reply["config"])));
-            contents.add_file_result(
+            contents
+                .add_file_or_note_error(path("log.jsonl"), Ok(lines.flat_map(|line| [line, "\n"]).collect()));
+            contents.add_file_or_note_error(path("config.json"), Ok(format!("{:#}\n", reply["config"])));
+            contents.add_file_or_note_error(
                 path("metrics.txt"),
                 Ok(reply["metrics"].as_str().unwrap_or_default().to_owned()),
             );
         }
-        Err(error) => contents.add_file_result(path("{log.jsonl,config.json,metrics.txt}"), Err(error)),
+        Err(error) => {
+            contents.add_file_or_note_error(path("{log.jsonl,config.json,metrics.txt}"), Err(error))
+        }
     }
     if let Some(seconds) = profile_seconds {
-        contents.add_file_result(path("cpu.folded"), client()?.cpu_profile(seconds).await);
+        contents.add_file_or_note_error(path("cpu.folded"), client()?.cpu_profile(seconds).await);
     }
     Ok(contents)
 }
@@ -177,7 +182,7 @@ mod tests {
         let findings = [(1, vec![Finding::new(FindingCode::ReplicaStopped, reason)])].into();
         let full = status::cluster_status_json(&overview, &findings);
         assert!(full.to_string().contains("4711"));
-        let summary = without_descriptions(full).to_string();
+        let summary = redact_free_text(full).to_string();
         assert!(summary.contains("replica_stopped") && !summary.contains("4711"), "{summary}");
     }
 }

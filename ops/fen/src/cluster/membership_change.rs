@@ -11,7 +11,7 @@ use std::time::Duration;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Requests a change, prints the remaining steps whenever they change, and returns when none are left.
-pub(super) fn apply_change(
+pub(super) fn apply_membership_change(
     connection: &ClusterArgs,
     detach: bool,
     json: bool,
@@ -24,8 +24,8 @@ pub(super) fn apply_change(
         if detach {
             return print_change_in_progress(json);
         }
-        wait_for_plan(&client, json).await?;
-        print_done(json, done_message)
+        wait_for_pending_changes(&client, json).await?;
+        print_change_completed(json, done_message)
     })
 }
 
@@ -39,7 +39,7 @@ pub(super) fn print_change_in_progress(json: bool) -> Result<(), Failure> {
 }
 
 /// Reports a completed change.
-pub(super) fn print_done(json: bool, message: &str) -> Result<(), Failure> {
+pub(super) fn print_change_completed(json: bool, message: &str) -> Result<(), Failure> {
     print_stdout(&if json {
         format!("{}\n", json!({"kept": true, "done": true}))
     } else {
@@ -48,7 +48,7 @@ pub(super) fn print_done(json: bool, message: &str) -> Result<(), Failure> {
 }
 
 /// Waits until the cluster has no steps left.
-pub(super) async fn wait_for_plan(client: &Client, json: bool) -> Result<(), Failure> {
+pub(super) async fn wait_for_pending_changes(client: &Client, json: bool) -> Result<(), Failure> {
     let shows_progress = !json && std::io::stderr().is_terminal();
     let mut last_steps: Vec<String> = Vec::new();
     loop {

@@ -59,7 +59,7 @@ pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> 
     if hosts.len() < options.hosts.len() {
         return Err(Failure::usage("duplicate host: each node needs its own machine"));
     }
-    if let Some(host) = options.hosts.iter().find(|host| !is_host(host)) {
+    if let Some(host) = options.hosts.iter().find(|host| !is_ip_or_host_name(host)) {
         return Err(Failure::usage(format!("{host}: expected an IP address or host name, without a port")));
     }
     // The nodes would resolve a relative path against /etc/fen, not against the working directory.
@@ -76,11 +76,11 @@ pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> 
         let file = dir.join(format!("node-{node}")).join("node.toml");
         write(&file, &fill_storage_paths(&render_config(&cluster, node, host), &options.data_dir, archive))?;
         let config = Config::read(&file).map_err(Failure::usage)?;
-        authority.issue_node_certificate(&config, fen_net::CERTIFICATE_DAYS).map_err(ca_failure)?;
+        authority.issue_node_certificate(&config, fen_net::CERTIFICATE_VALIDITY_DAYS).map_err(ca_failure)?;
     }
     let operator = dir.join("operator");
     authority
-        .issue_client_certificate("operator", &operator, fen_net::CERTIFICATE_DAYS)
+        .issue_client_certificate("operator", &operator, fen_net::CERTIFICATE_VALIDITY_DAYS)
         .map_err(ca_failure)?;
     print_stdout(&if json {
         format!("{}\n", json!({"cluster": cluster, "nodes": options.hosts.len(), "folder": dir}))
@@ -96,7 +96,7 @@ pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> 
 }
 
 /// Returns whether the text is an IP address or a host name without a port.
-fn is_host(text: &str) -> bool {
+fn is_ip_or_host_name(text: &str) -> bool {
     let is_allowed =
         |character: char| character.is_ascii_alphanumeric() || character == '-' || character == '.';
     text.parse::<IpAddr>().is_ok() || !text.is_empty() && text.chars().all(is_allowed)
@@ -153,7 +153,9 @@ mod tests {
             assert_eq!(config.advertise.client.as_deref(), advertised);
             assert!(config.security.key.unwrap().ends_with("node-2.key"));
         }
-        assert!(!is_host("10.0.0.1:7001") && !is_host("") && is_host("node-1"));
+        assert!(
+            !is_ip_or_host_name("10.0.0.1:7001") && !is_ip_or_host_name("") && is_ip_or_host_name("node-1")
+        );
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! `fen cluster rebalance`: runs, pauses or resumes the balancer, or shows its plan.
 
-use super::WatchArguments;
-use super::membership_change::apply_change;
+use super::ClusterChangeArguments;
+use super::membership_change::apply_membership_change;
 use crate::connect::{block_on, client_failure};
 use crate::exit::{Failure, print_stdout};
 use clap::Args;
@@ -27,11 +27,11 @@ pub(super) struct RebalanceArguments {
     #[arg(long)]
     resume: bool,
     #[command(flatten)]
-    watch: WatchArguments,
+    watch: ClusterChangeArguments,
 }
 
 pub(super) fn run(options: &RebalanceArguments, json: bool) -> Result<(), Failure> {
-    let WatchArguments { reach, detach } = &options.watch;
+    let ClusterChangeArguments { reach, detach } = &options.watch;
     if options.dry_run {
         let plan = block_on(async { reach.create_client()?.rebalance_plan().await.map_err(client_failure) })?;
         return print_stdout(&if json { plan_json(&plan) } else { plan_text(&plan) });
@@ -41,7 +41,7 @@ pub(super) fn run(options: &RebalanceArguments, json: bool) -> Result<(), Failur
         (_, true) => (RebalanceAction::Resume, "the balancer runs automatically\n"),
         _ => {
             let change = async |client: &fen_api::Client| client.rebalance(RebalanceAction::Run).await;
-            return apply_change(reach, *detach, json, "the balancer's run has ended", change);
+            return apply_membership_change(reach, *detach, json, "the balancer's run has ended", change);
         }
     };
     block_on(async { reach.create_client()?.rebalance(action).await.map_err(client_failure) })?;

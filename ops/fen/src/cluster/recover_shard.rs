@@ -1,7 +1,7 @@
 //! `fen cluster recover-shard`: rebuilds a shard that has lost its quorum permanently.
 
 use super::Config;
-use super::backup::{KeyArguments, backup_error};
+use super::backup::{BackupKeyArguments, backup_error};
 use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Failure, print_stdout};
 use crate::print::{count, currency, unsigned_money};
@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 /// How long the other shards may take to archive their logs, beyond the archive's interval.
-const ARCHIVE_MARGIN: Duration = Duration::from_secs(30);
+const LOG_ARCHIVE_EXTRA_WAIT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Rebuild a shard that has lost its quorum permanently, from its last replica, the backup and the log archive.
@@ -44,7 +44,7 @@ pub(super) struct RecoverShardArguments {
     #[arg(long)]
     accept_data_loss: bool,
     #[command(flatten)]
-    keys: KeyArguments,
+    keys: BackupKeyArguments,
     #[command(flatten)]
     reach: ClusterArgs,
 }
@@ -58,10 +58,10 @@ pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<(), Fai
             .with_help("restore the whole cluster from a backup: ops/runbooks/Backup.md")
     })?;
     let (until, empty_nodes) = block_on(fetch_log_time_and_empty_nodes(options, &config))?;
-    let deadline = Instant::now() + Duration::from_secs(archive.every_seconds) + ARCHIVE_MARGIN;
+    let deadline = Instant::now() + Duration::from_secs(archive.every_seconds) + LOG_ARCHIVE_EXTRA_WAIT;
     let target = RestorePoint { nanoseconds: until, archive: archive.directory.clone() };
     // After the deadline, the recovery itself names the log that is missing.
-    while !backup::is_archived_without(&backup_dir, &target, options.shard).map_err(backup_error)?
+    while !backup::are_other_groups_archived(&backup_dir, &target, options.shard).map_err(backup_error)?
         && Instant::now() < deadline
     {
         std::thread::sleep(POLL_INTERVAL);

@@ -55,11 +55,11 @@ async fn wait_until_healthy(connection: &ClusterArgs, timeout: Duration) -> Resu
 }
 
 /// Returns the id of a node's current start.
-fn start_id(overview: &ClusterStatus, node: u64) -> u64 {
+fn node_incarnation_id(overview: &ClusterStatus, node: u64) -> u64 {
     overview.releases.iter().find(|info| info.node == node).map_or(0, |info| info.start)
 }
 
-async fn restart_one(
+async fn restart_one_node(
     connection: &ClusterArgs,
     node: &wire::Node,
     before: &ClusterStatus,
@@ -73,7 +73,7 @@ async fn restart_one(
     let started = Instant::now();
     loop {
         let overview = wait_until_healthy(connection, NODE_RESTART_TIMEOUT).await?;
-        if start_id(&overview, node.id) != start_id(before, node.id) {
+        if node_incarnation_id(&overview, node.id) != node_incarnation_id(before, node.id) {
             return Ok(overview);
         }
         if started.elapsed() >= NODE_RESTART_TIMEOUT {
@@ -96,7 +96,7 @@ pub(super) fn restart_nodes(connection: &ClusterArgs, only: Option<u64>, json: b
         }
         let mut restarted = Vec::new();
         for node in selected {
-            overview = restart_one(connection, node, &overview).await?;
+            overview = restart_one_node(connection, node, &overview).await?;
             let release = overview.releases.iter().find(|info| info.node == node.id);
             let release = release.map_or("", |info| &info.release);
             if !json {

@@ -29,7 +29,7 @@ pub(super) fn run(arguments: &SeedArguments, json: bool) -> Result<Exit, Failure
         return Err(Failure::usage("the command must be restore or follow"));
     }
     let config = Config::read(&arguments.config).map_err(Failure::usage)?;
-    if has_data(&config.data)? {
+    if has_node_data(&config.data)? {
         print_stdout(&if json {
             format!("{}\n", serde_json::json!({"node": config.node, "skipped": true}))
         } else {
@@ -44,7 +44,7 @@ pub(super) fn run(arguments: &SeedArguments, json: bool) -> Result<Exit, Failure
 }
 
 /// Returns whether a data directory holds a node's data, as opposed to nothing or an interrupted restore.
-fn has_data(data: &Path) -> Result<bool, Failure> {
+fn has_node_data(data: &Path) -> Result<bool, Failure> {
     if !["log", "shards", "directory"].iter().any(|name| data.join(name).exists()) {
         return Ok(false);
     }

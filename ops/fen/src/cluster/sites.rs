@@ -7,7 +7,7 @@ pub(super) mod promote;
 pub(super) mod switchover;
 
 use super::Config;
-use super::backup::{KeyArguments, backup_error};
+use super::backup::{BackupKeyArguments, backup_error};
 use crate::confirm;
 use crate::connect::{ClusterArgs, client_failure};
 use crate::exit::{Failure, print_stdout};
@@ -39,7 +39,7 @@ The file:
   nodes = [\"node-1.toml\", \"node-2.toml\", \"node-3.toml\"]     # this site's nodes: a new cluster id, empty data directories
 
 If the nodes are on different machines, run the same command on each with --node ID. ops/runbooks/SecondSite.md explains all steps.")]
-pub(super) struct FollowArguments {
+pub(super) struct FollowPrimaryArguments {
     /// The file that describes the standby site. Paths in it are relative to it.
     #[arg(value_name = "FILE")]
     file: PathBuf,
@@ -47,7 +47,7 @@ pub(super) struct FollowArguments {
     #[arg(long, value_name = "ID")]
     node: Option<u64>,
     #[command(flatten)]
-    keys: KeyArguments,
+    keys: BackupKeyArguments,
 }
 
 /// The configuration file of `fen cluster follow`.
@@ -80,11 +80,11 @@ impl StandbySiteConfig {
 }
 
 /// Runs `fen cluster follow`.
-pub(super) fn restore_standby_site(options: &FollowArguments, json: bool) -> Result<(), Failure> {
+pub(super) fn restore_standby_site(options: &FollowPrimaryArguments, json: bool) -> Result<(), Failure> {
     let site = StandbySiteConfig::read(&options.file)?;
     let configs = site.nodes.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
     let configs = configs.map_err(Failure::usage)?;
-    let bar = progress::bytes_bar("follow", 0);
+    let bar = progress::bytes_progress_bar("follow", 0);
     let on_progress = |progress: BackupProgress| {
         bar.set_length(progress.bytes);
         bar.set_position(progress.bytes_done);
@@ -145,7 +145,7 @@ struct ProblemDebouncer {
 
 impl ProblemDebouncer {
     /// Records an observation. Returns whether the problem has been present without interruption for [`PROBLEM_DEBOUNCE_PERIOD`].
-    fn update_and_check_persistent(&mut self, is_present: bool) -> bool {
+    fn has_problem_persisted(&mut self, is_present: bool) -> bool {
         self.since = is_present.then(|| self.since.unwrap_or_else(Instant::now));
         self.since.is_some_and(|since| since.elapsed() > PROBLEM_DEBOUNCE_PERIOD)
     }

@@ -1,7 +1,9 @@
 //! `fen cluster add-shard` and `fen cluster cancel-split`: start and cancel a shard split.
 
-use super::membership_change::{apply_change, print_change_in_progress, print_done, wait_for_plan};
-use super::{AddShardArguments, WatchArguments};
+use super::membership_change::{
+    apply_membership_change, print_change_completed, print_change_in_progress, wait_for_pending_changes,
+};
+use super::{AddShardArguments, ClusterChangeArguments};
 use crate::connect::{block_on, client_failure};
 use crate::exit::Failure;
 use clap::Args;
@@ -16,7 +18,7 @@ A split takes effect once all replicas of the new shard have the final copy. The
 Exit codes: 0 cancelled, 1 no split is in progress or it is too late.")]
 pub(super) struct CancelSplitArguments {
     #[command(flatten)]
-    watch: WatchArguments,
+    watch: ClusterChangeArguments,
 }
 
 pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), Failure> {
@@ -28,7 +30,7 @@ pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), F
         if options.watch.detach {
             return print_change_in_progress(json);
         }
-        wait_for_plan(&client, json).await?;
+        wait_for_pending_changes(&client, json).await?;
         // The split may have been cancelled, or restarted on other nodes. Earlier versions report no placement.
         let nodes = match client.rebalance_plan().await {
             Ok(plan) => {
@@ -39,16 +41,16 @@ pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), F
             }
             Err(_unsupported) => options.nodes.clone(),
         };
-        print_done(json, &format!("the new shard is serving its customers on nodes {nodes:?}"))
+        print_change_completed(json, &format!("the new shard is serving its customers on nodes {nodes:?}"))
     })
 }
 
 pub(super) fn cancel_split(options: &CancelSplitArguments, json: bool) -> Result<(), Failure> {
-    let WatchArguments { reach, detach } = &options.watch;
+    let ClusterChangeArguments { reach, detach } = &options.watch;
     let status = block_on(async { reach.create_client()?.status().await.map_err(client_failure) })?;
     let split = status.split.ok_or_else(|| Failure::rejected("no split is in progress"))?;
     let message = format!("the split is cancelled: shard {} keeps all its customers", split.parent);
-    apply_change(reach, *detach, json, &message, async |client: &Client| {
+    apply_membership_change(reach, *detach, json, &message, async |client: &Client| {
         client.cancel_split(split.shard).await
     })
 }

@@ -18,14 +18,14 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 /// Slightly longer than a node caches its health check.
-const RECHECK_DELAY: Duration = Duration::from_millis(1_200);
+const HEALTH_RECHECK_DELAY: Duration = Duration::from_millis(1_200);
 
 /// The findings of each node's health check, by node id.
-pub(super) type NodeFindings = BTreeMap<u64, Vec<Finding>>;
+pub(super) type NodeHealthFindings = BTreeMap<u64, Vec<Finding>>;
 
 /// Runs `fen cluster status`.
 pub(super) fn run(connection: &ClusterArgs, json: bool) -> Result<Exit, Failure> {
-    let (overview, findings) = block_on(fetch_with_findings(connection))?;
+    let (overview, findings) = block_on(fetch_status_and_health_findings(connection))?;
     print_stdout(&if json {
         format!("{}\n", cluster_status_json(&overview, &findings))
     } else {
@@ -41,7 +41,7 @@ async fn recheck_health(connection: &ClusterArgs, nodes: &[wire::Node], healths:
     if healths.iter().all(is_healthy) {
         return;
     }
-    tokio::time::sleep(RECHECK_DELAY).await;
+    tokio::time::sleep(HEALTH_RECHECK_DELAY).await;
     let rechecks = healths.iter_mut().filter(|health| !is_healthy(health)).map(|health| async move {
         let node = nodes.iter().find(|node| node.id == health.node)?;
         *health = connection.probe_client(&node.client_address).ok()?.health().await.ok()?;
@@ -69,13 +69,13 @@ fn interpret_health_reply(
 
 /// Queries one node, and then all other nodes that it lists.
 pub(super) async fn fetch_cluster_status(connection: &ClusterArgs) -> Result<ClusterStatus, Failure> {
-    Ok(fetch_with_findings(connection).await?.0)
+    Ok(fetch_status_and_health_findings(connection).await?.0)
 }
 
 /// Like [`fetch_cluster_status`], and also returns the codes of what the health checks found.
-pub(super) async fn fetch_with_findings(
+pub(super) async fn fetch_status_and_health_findings(
     connection: &ClusterArgs,
-) -> Result<(ClusterStatus, NodeFindings), Failure> {
+) -> Result<(ClusterStatus, NodeHealthFindings), Failure> {
     let mut client = connection.create_client()?;
     let mut reply = client.status().await.map_err(client_failure)?;
     if reply.nodes.is_empty() {
@@ -89,7 +89,10 @@ pub(super) async fn fetch_with_findings(
         let informed = others.await.into_iter().flatten().find(|(response, _)| !response.nodes.is_empty());
         let Some((response, other)) = informed else {
             let healths = interpret_health_reply(reply.node, client.health().await).into_iter().collect();
-            return Ok((ClusterStatus { reply, healths, ..ClusterStatus::default() }, NodeFindings::new()));
+            return Ok((
+                ClusterStatus { reply, healths, ..ClusterStatus::default() },
+                NodeHealthFindings::new(),
+            ));
         };
         (client, reply) = (other, response);
     }
@@ -108,7 +111,7 @@ pub(super) async fn fetch_with_findings(
             response.await.map_err(|error: ClientError| error.to_string());
         ((node.id, response), (node.id, findings))
     });
-    let (response, findings): (Vec<_>, NodeFindings) = join_all(requests).await.into_iter().unzip();
+    let (response, findings): (Vec<_>, NodeHealthFindings) = join_all(requests).await.into_iter().unzip();
     let mut overview = ClusterStatus::of(reply, response);
     recheck_health(connection, &overview.reply.nodes, &mut overview.healths).await;
     // No plan is available before bootstrap or while the cluster directory cannot commit, so do not make the
@@ -123,7 +126,7 @@ pub(super) async fn fetch_with_findings(
 }
 
 /// Summarises whether payments work, which is what an on-call engineer needs first.
-fn payment_summary(overview: &ClusterStatus) -> String {
+fn payment_availability_summary(overview: &ClusterStatus) -> String {
     if overview.reply.nodes.is_empty() {
         return "this node is not part of the cluster".to_owned();
     }
@@ -166,7 +169,7 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
         0 => line(format_args!(": all is well")),
         problem_count => line(format_args!(
             ": {}; {problem_count} {} to look at",
-            payment_summary(overview),
+            payment_availability_summary(overview),
             plural(problem_count as u64, "thing", "things")
         )),
     }
@@ -225,7 +228,7 @@ pub(super) fn group_json(group: &wire::GroupStatus) -> Value {
 }
 
 /// Returns the status as JSON.
-pub(super) fn cluster_status_json(overview: &ClusterStatus, findings: &NodeFindings) -> Value {
+pub(super) fn cluster_status_json(overview: &ClusterStatus, findings: &NodeHealthFindings) -> Value {
     let nodes = overview.reply.nodes.iter().map(|node| {
         let info = overview.releases.iter().find(|info| info.node == node.id);
         let error = overview.silent.iter().find(|(unresponsive, _)| *unresponsive == node.id).map(|(_, error)| error);
@@ -273,7 +276,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_verdict_names_customers_that_a_split_blocks() {
+    fn status_summary_reports_customers_blocked_by_a_shard_split() {
         let verdict = |blocks_customers| {
             let split = Some(wire::SplitStatus { shard: 2, parent: 1, blocks_customers });
             let reply = wire::StatusReply { nodes: vec![wire::Node::default()], split, ..Default::default() };

@@ -86,7 +86,7 @@ pub(super) struct PaymentPromiseArguments {
     books: LedgerArguments,
 }
 
-fn existing_case(books: &dyn Connection, loan: u128) -> Result<CollectionCase, Failure> {
+fn require_collection_case(books: &dyn Connection, loan: u128) -> Result<CollectionCase, Failure> {
     collections::find_collection_case(books, loan)?.ok_or_else(|| {
         Failure::not_found(translate!("cli-collections-unknown-loan", loan = print::format_id(loan)))
     })
@@ -120,7 +120,7 @@ fn format_case_details(case: &CollectionCase, details: &CustomerDetails) -> Stri
     )
 }
 
-fn promise_line(ledger: u32, promise: &PaymentPromise) -> String {
+fn format_payment_promise(ledger: u32, promise: &PaymentPromise) -> String {
     translate_line!(
         "cli-collections-promise-line",
         amount = format_amount(ledger, promise.amount),
@@ -133,7 +133,7 @@ fn promise_line(ledger: u32, promise: &PaymentPromise) -> String {
 /// Runs `fen collections show`.
 pub(super) fn show_case(arguments: &ShowCaseArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
-    let case = existing_case(books.as_ref(), arguments.loan)?;
+    let case = require_collection_case(books.as_ref(), arguments.loan)?;
     let details = borrower_details(customer::customer_file_of_ledger(&arguments.books)?.as_ref(), &case)?;
     let mut notes = details.contact_notes();
     notes.retain(|note| note.loan_id == arguments.loan);
@@ -141,7 +141,7 @@ pub(super) fn show_case(arguments: &ShowCaseArguments, json: bool) -> Result<Exi
     document["notes"] = notes.iter().map(ContactNote::to_json).collect::<Value>();
     print_stdout(&format_report(&document, json, || {
         let mut text = format_case_details(&case, &details);
-        text.extend(case.promises.iter().map(|promise| promise_line(case.ledger, promise)));
+        text.extend(case.promises.iter().map(|promise| format_payment_promise(case.ledger, promise)));
         text.extend(notes.iter().map(|note| format!("{} {}: {}\n", note.on, note.author, note.text)));
         text
     })?)?;
@@ -151,7 +151,7 @@ pub(super) fn show_case(arguments: &ShowCaseArguments, json: bool) -> Result<Exi
 /// Runs `fen collections assign`.
 pub(super) fn assign_cases(arguments: &AssignCaseArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
-    let cases = arguments.loans.iter().map(|loan| existing_case(books.as_ref(), *loan));
+    let cases = arguments.loans.iter().map(|loan| require_collection_case(books.as_ref(), *loan));
     let (officer, branch) = (arguments.officer.as_deref(), arguments.branch.as_deref());
     for case in cases.collect::<Result<Vec<_>, Failure>>()? {
         let outcome =
@@ -165,7 +165,7 @@ pub(super) fn assign_cases(arguments: &AssignCaseArguments, json: bool) -> Resul
 /// Runs `fen collections note`.
 pub(super) fn add_case_note(arguments: &CaseNoteArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
-    let case = existing_case(books.as_ref(), arguments.loan)?;
+    let case = require_collection_case(books.as_ref(), arguments.loan)?;
     let today = books.day_end_status()?.business_date.unwrap_or_else(calendar::today);
     let note = ContactNote {
         id: arguments.id.unwrap_or_else(order::new_id),
@@ -189,7 +189,7 @@ pub(super) fn add_case_note(arguments: &CaseNoteArguments, json: bool) -> Result
 /// Runs `fen collections promise`.
 pub(super) fn add_payment_promise(arguments: &PaymentPromiseArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
-    let case = existing_case(books.as_ref(), arguments.loan)?;
+    let case = require_collection_case(books.as_ref(), arguments.loan)?;
     let (id, minor) =
         (arguments.id.unwrap_or_else(order::new_id), order::parse_amount(&arguments.amount, case.ledger)?);
     let outcome = require_success(collections::record_payment_promise(

@@ -12,7 +12,8 @@ use clap::Args;
 use fen_connection::Connection;
 use fen_customers::{CustomerDetails, DetailField};
 use fen_json::collections::{
-    CollectionCase, ListCursor, LoansDueSoonQuery, PAGE_LOANS_MAX, WorkList, WorkListQuery, WorkListSortOrder,
+    CollectionCase, LOANS_PER_PAGE_MAX, ListCursor, LoansDueSoonQuery, WorkList, WorkListQuery,
+    WorkListSortOrder,
 };
 use fen_workflows::collections;
 use serde_json::{Value, json};
@@ -204,11 +205,11 @@ impl RemindArguments {
                 let filter = self.overdue.selection.to_loan_filter();
                 collections::loans_due_soon(
                     books,
-                    LoansDueSoonQuery { filter, days, limit: PAGE_LOANS_MAX, after },
+                    LoansDueSoonQuery { filter, days, limit: LOANS_PER_PAGE_MAX, after },
                 )?
             }
             None => {
-                collections::overdue_loans(books, self.overdue.to_work_list_query(PAGE_LOANS_MAX, after))?
+                collections::overdue_loans(books, self.overdue.to_work_list_query(LOANS_PER_PAGE_MAX, after))?
             }
         })
     }

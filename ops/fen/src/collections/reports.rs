@@ -14,7 +14,7 @@ use fen_terms::Day;
 use fen_workflows::collections;
 
 #[derive(Args, Debug)]
-pub(super) struct BreakdownArguments {
+pub(super) struct PortfolioBreakdownArguments {
     /// The breakdown.
     #[arg(long, value_name = "BY", default_value = "total", value_parser = group_by_parser())]
     by: GroupBy,
@@ -33,7 +33,7 @@ pub(super) struct ReportArguments {
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=600))]
     months: u32,
     #[command(flatten)]
-    breakdown: BreakdownArguments,
+    breakdown: PortfolioBreakdownArguments,
 }
 
 fn group_by_parser() -> impl TypedValueParser<Value = GroupBy> {
@@ -41,7 +41,7 @@ fn group_by_parser() -> impl TypedValueParser<Value = GroupBy> {
         .map(|name| GroupBy::ALL.into_iter().find(|by| by.name() == name).unwrap_or_default())
 }
 
-impl BreakdownArguments {
+impl PortfolioBreakdownArguments {
     fn to_portfolio_query(&self, months: u32) -> PortfolioQuery {
         PortfolioQuery { filter: self.selection.to_loan_filter(), by: self.by, as_of: self.as_of, months }
     }
@@ -147,7 +147,10 @@ pub(super) fn roll_rates(arguments: &ReportArguments, json: bool) -> Result<Exit
 }
 
 /// Runs `fen collections vintages`.
-pub(super) fn show_vintage_curves(breakdown: &BreakdownArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn show_vintage_curves(
+    breakdown: &PortfolioBreakdownArguments,
+    json: bool,
+) -> Result<Exit, Failure> {
     let report =
         collections::vintage_curves(breakdown.books.open()?.as_ref(), breakdown.to_portfolio_query(0))?;
     let columns = [

@@ -10,7 +10,7 @@ use crate::ids::parse_id_or_iban;
 use crate::print::{self, Column};
 use clap::Args;
 use fen_connection::ConnectionError;
-use fen_customers::backup::{BackupDirs, KEY_RETENTION_DAYS, Keys, back_up, restore as put_back};
+use fen_customers::backup::{BackupDirs, KEY_BACKUP_RETENTION_DAYS, Keys, back_up, restore as put_back};
 use fen_customers::{
     CustomerDetails, CustomerFile, CustomerImport, CustomerMatches, CustomerStore, DetailField, ImportedRow,
 };
@@ -31,10 +31,10 @@ const CUSTOMER_FILE_DIR: &str = "customers";
 const IMPORT_BATCH_SIZE: usize = 500;
 
 /// Maximum number of rejected rows that are reported individually.
-const REPORTED_ROWS_MAX: usize = 20;
+const PRINTED_REJECTED_ROWS_MAX: usize = 20;
 
 /// Maximum number of rejected rows that are listed in JSON output. Further rows are only counted.
-const LISTED_ROWS_MAX: usize = 10_000;
+const JSON_REJECTED_ROWS_MAX: usize = 10_000;
 
 /// Opens the customer file of a ledger. The ledger must be open, which guarantees exclusive access.
 pub(super) fn open_customer_file(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, Failure> {
@@ -147,7 +147,7 @@ pub(super) struct ImportCustomersArguments {
 
 /// Stores rows, except those that would create a customer without a name. Returns the number of rows stored and
 /// the nodes that have not received them yet.
-fn store_rows(
+fn store_customer_rows(
     file: &dyn CustomerFile,
     rows: Vec<ImportedRow>,
     reject: &mut dyn FnMut((u64, String)),
@@ -189,7 +189,7 @@ pub(super) fn import_customers(options: &ImportCustomersArguments, json: bool) -
     let (mut is_finished, mut rejected_count, mut last_rejected) = (false, 0_usize, None::<(u64, String)>);
     let mut reject = |row: (u64, String)| {
         rejected_count += 1;
-        if rejected.len() < if json { LISTED_ROWS_MAX } else { REPORTED_ROWS_MAX } {
+        if rejected.len() < if json { JSON_REJECTED_ROWS_MAX } else { PRINTED_REJECTED_ROWS_MAX } {
             rejected.push(row);
         } else if last_rejected.as_ref().is_none_or(|last| last.0 <= row.0) {
             last_rejected = Some(row);
@@ -202,11 +202,15 @@ pub(super) fn import_customers(options: &ImportCustomersArguments, json: bool) -
             Err((line, error)) => reject((line, error.to_string())),
         }
         if batch.len() >= IMPORT_BATCH_SIZE || (is_finished && !batch.is_empty()) {
-            let (count, lagging) = store_rows(file.as_ref(), std::mem::take(&mut batch), &mut reject)
-                .map_err(|error| {
-                    Failure::from(error)
-                        .with_help(translate!("cli-customer-customers-were-imported-before-error", imported))
-                })?;
+            let (count, lagging) = store_customer_rows(
+                file.as_ref(),
+                std::mem::take(&mut batch),
+                &mut reject,
+            )
+            .map_err(|error| {
+                Failure::from(error)
+                    .with_help(translate!("cli-customer-customers-were-imported-before-error", imported))
+            })?;
             imported += count;
             lagging_nodes = lagging;
         }
@@ -273,7 +277,7 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
     )? {
         None => {}
         Some(item) => {
-            return Err(unsettled_failure(&item).with_help(text!("cli-customer-settle-it-first")));
+            return Err(unsettled_obligation_failure(&item).with_help(text!("cli-customer-settle-it-first")));
         }
     }
     if confirm::is_interactive()
@@ -291,7 +295,7 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
     for outbox in SentStatementDirectory::registered_directories(bank.directory())
         .map_err(|error| failure(bank.directory(), error))?
     {
-        outbox.empty_erased_customer_files(file.as_ref()).map_err(|error| failure(&outbox.0, error))?;
+        outbox.truncate_erased_customer_files(file.as_ref()).map_err(|error| failure(&outbox.0, error))?;
     }
     print_stdout(&if json {
         json!({"customer": number.to_string(), "status": "erased"}).to_string() + "\n"
@@ -302,7 +306,7 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
 }
 
 /// Returns the error that describes why a customer cannot be closed or erased.
-pub(super) fn unsettled_failure(item: &UnsettledObligation) -> Failure {
+pub(super) fn unsettled_obligation_failure(item: &UnsettledObligation) -> Failure {
     Failure::rejected(match item {
         UnsettledObligation::Account(account) => {
             translate!("cli-customer-account-is-not-settled", account = print::format_id(account.get()))
@@ -345,7 +349,7 @@ pub(super) struct CustomerBackupArguments {
     #[command(flatten)]
     folders: BackupDirectories,
     /// The retention period of key copies, in days.
-    #[arg(long, value_name = "DAYS", default_value_t = KEY_RETENTION_DAYS)]
+    #[arg(long, value_name = "DAYS", default_value_t = KEY_BACKUP_RETENTION_DAYS)]
     key_days: u32,
     #[command(flatten)]
     books: LedgerArguments,
@@ -399,7 +403,7 @@ pub(super) fn restore(options: &CustomerRestoreArguments, json: bool) -> Result<
 
 /// A customer's name and contacts, as options.
 #[derive(Args, Debug)]
-pub(super) struct DetailOptions {
+pub(super) struct CustomerDetailOptions {
     /// The customer's name. An empty value removes the field, here and in the following options.
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
@@ -423,7 +427,7 @@ pub(super) struct DetailOptions {
     notes: Option<String>,
 }
 
-impl DetailOptions {
+impl CustomerDetailOptions {
     /// Returns the specified details, or `None` if there are none.
     pub(super) fn specified_details(&self) -> Option<CustomerDetails> {
         let texts = [

@@ -1,20 +1,20 @@
 //! The `decide` op of `fen exec`: makes a decision as `fen decide` does and records it in the session's
 //! ledger.
 
-use super::{LineDecider, now_unix_seconds};
+use super::{CreditApplicationDecider, now_unix_seconds};
 use crate::exit::Failure;
 use fen_connection::Connection;
 use fen_credit::{FeatureReader, ScorerScratch};
 use fen_json::{FieldError, FieldPath, Json, id, parse_string, require_field};
-use fen_workflows::credit::case::{JsonField, LineErrors, ParseContext, from_fields};
+use fen_workflows::credit::case::{ApplicationLineErrors, JsonField, ParseContext, from_fields};
 use std::collections::BTreeMap;
 
 const DECIDE_OPERATION: &str = "decide";
 /// The fields of a line that are not part of the case.
-const NON_CASE_FIELDS: [&str; 3] = ["op", "policy", "disburse"];
+const NON_APPLICATION_FIELDS: [&str; 3] = ["op", "policy", "disburse"];
 
 /// Returns whether a line requests a decision.
-pub(crate) fn is_decision(fields: &[JsonField]) -> bool {
+pub(crate) fn is_credit_decision_request(fields: &[JsonField]) -> bool {
     fields
         .iter()
         .any(|(name, value)| name == "op" && matches!(value, Json::Text(op) if op == DECIDE_OPERATION))
@@ -22,7 +22,7 @@ pub(crate) fn is_decision(fields: &[JsonField]) -> bool {
 
 /// A previously loaded policy, with the feature order of its last case.
 struct LoadedPolicy<'b> {
-    line_decider: LineDecider<'b>,
+    line_decider: CreditApplicationDecider<'b>,
     feature_order: Vec<usize>,
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct PolicyCache<'b> {
 
 impl<'b> PolicyCache<'b> {
     /// Decides and records a case, and disburses the loan if requested.
-    pub(crate) fn decide_line(
+    pub(crate) fn decide_application_line(
         &mut self,
         books: &'b dyn Connection,
         mut fields: Vec<JsonField>,
@@ -44,27 +44,27 @@ impl<'b> PolicyCache<'b> {
             Ok(loaded) => loaded,
             Err(invalid) => return Ok(Err(invalid)),
         };
-        fields.retain(|(name, _)| !NON_CASE_FIELDS.contains(&name.as_ref()));
+        fields.retain(|(name, _)| !NON_APPLICATION_FIELDS.contains(&name.as_ref()));
         let LoadedPolicy { line_decider, feature_order } =
             self.loaded.get_mut(&loaded).expect("the policy was just loaded");
         let decider = line_decider.credit.decider();
-        let mut reader = FeatureReader::with_order(decider.schema(), std::mem::take(feature_order));
+        let mut reader = FeatureReader::with_input_order(decider.schema(), std::mem::take(feature_order));
         let case_context = ParseContext { policy: decider.policy(), decided_at: &|_| now_unix_seconds() };
         let case = from_fields(&fields, 0, &mut reader, &case_context);
-        *feature_order = reader.into_order();
+        *feature_order = reader.into_input_order();
         let case = case.and_then(|case| match line_decider.credit.missing_field(&case) {
-            Some((field, reason)) => Err(LineErrors::new(0, field, reason)),
+            Some((field, reason)) => Err(ApplicationLineErrors::new(0, field, reason)),
             None => Ok(case),
         });
         let outcome = match case {
-            Ok(case) => line_decider.decide_case(&case, 0, &mut self.scratch)?,
+            Ok(case) => line_decider.decide_application(&case, 0, &mut self.scratch)?,
             Err(errors) => Err(errors),
         };
         Ok(match outcome {
             Ok((output_text, _is_done)) => {
                 Ok(format!("{{\"op\":\"{DECIDE_OPERATION}\",\"results\":[{}]}}", output_text.trim_end()))
             }
-            Err(LineErrors { field, reason, .. }) => Err(FieldError { field, reason }),
+            Err(ApplicationLineErrors { field, reason, .. }) => Err(FieldError { field, reason }),
         })
     }
 
@@ -80,7 +80,7 @@ impl<'b> PolicyCache<'b> {
         let invalid =
             |field: &str, failure: &Failure| FieldPath::Root.field(field).field_error(failure.to_string());
         let (policy, disburse) = &policy_key;
-        let line_decider = LineDecider::open(policy.as_ref(), Some(books), *disburse, true);
+        let line_decider = CreditApplicationDecider::open(policy.as_ref(), Some(books), *disburse, true);
         let line_decider = line_decider.map_err(|failure| invalid("policy", &failure))?;
         line_decider.check_disbursable().map_err(|failure| invalid("disburse", &failure))?;
         self.loaded.insert(policy_key.clone(), LoadedPolicy { line_decider, feature_order: Vec::new() });

@@ -27,9 +27,9 @@ pub(super) struct DecisionJson<'a> {
     policy: String,
     hash: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    other_model: Option<OtherModelJson>,
+    other_model: Option<ShadowModelJson>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    shared: Vec<SharedRecordJson>,
+    shared: Vec<ConsentedDataRecordJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     recorded: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -44,13 +44,13 @@ struct DisbursementJson {
 }
 
 #[derive(Serialize)]
-struct SharedRecordJson {
+struct ConsentedDataRecordJson {
     consent: String,
     record: String,
 }
 
 #[derive(Serialize)]
-struct OtherModelJson {
+struct ShadowModelJson {
     model: String,
     score: String,
     decision: &'static str,
@@ -77,7 +77,7 @@ impl<'a> DecisionJson<'a> {
             features: decision.features.to_string(),
             policy: decision.policy.to_string(),
             hash: decision.hash().to_string(),
-            other_model: decision.shadow.map(|other| OtherModelJson {
+            other_model: decision.shadow.map(|other| ShadowModelJson {
                 model: other.model.to_string(),
                 score: other.score.to_string(),
                 decision: other.outcome.name(),
@@ -85,7 +85,7 @@ impl<'a> DecisionJson<'a> {
             shared: decision
                 .shared
                 .iter()
-                .map(|shared| SharedRecordJson {
+                .map(|shared| ConsentedDataRecordJson {
                     consent: Uuid::from_u128(shared.consent).to_string(),
                     record: shared.record.to_string(),
                 })

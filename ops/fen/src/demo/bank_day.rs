@@ -1,7 +1,7 @@
 //! One day at a small bank: postings, reservations, and rejections with their reasons.
 
 use super::format_heading;
-use crate::errors::ledger_stopped;
+use crate::errors::ledger_stopped_failure;
 use crate::exit::Failure;
 use crate::print::{self, Column};
 use fen_book::{
@@ -30,16 +30,16 @@ const CARD_RESERVATION_TIMEOUT: TimeoutSeconds = TimeoutSeconds::new(7 * 86_400)
 
 /// Runs the day and returns its text.
 pub(super) fn run(ledger: &Ledger) -> Result<String, Failure> {
-    let mut day = BankDay { ledger, out: String::new() };
+    let mut day = BankDayDemo { ledger, out: String::new() };
     day.open_accounts()?;
-    day.salary_and_card()?;
-    day.rejected_rent()?;
-    day.partial_post()?;
+    day.show_salary_and_card_payment()?;
+    day.show_rejected_rent_payment()?;
+    day.show_partly_posted_reservation()?;
     day.show_linked_transfers()?;
     Ok(day.out)
 }
 
-struct BankDay<'a> {
+struct BankDayDemo<'a> {
     ledger: &'a Ledger,
     out: String,
 }
@@ -62,7 +62,7 @@ pub(super) fn sample_transfer(id: u128, from: AccountId, to: AccountId, fen: u12
     }
 }
 
-impl BankDay<'_> {
+impl BankDayDemo<'_> {
     fn append(&mut self, text: &str) {
         self.out.push_str(text);
     }
@@ -73,7 +73,8 @@ impl BankDay<'_> {
         transfers: &[Transfer],
         expected: &[CreateTransferStatus],
     ) -> Result<(), Failure> {
-        let outcomes = self.ledger.create_transfers(transfers).map_err(|error| ledger_stopped(&error))?;
+        let outcomes =
+            self.ledger.create_transfers(transfers).map_err(|error| ledger_stopped_failure(&error))?;
         let statuses: Vec<_> = outcomes.iter().map(|outcome| outcome.status).collect();
         if statuses == expected {
             return Ok(());
@@ -86,12 +87,12 @@ impl BankDay<'_> {
     fn open_accounts(&mut self) -> Result<(), Failure> {
         self.append(&format_heading("1. Accounts"));
         let accounts = DEMO_ACCOUNTS.map(|(_, id, flags)| sample_account(id, flags));
-        self.ledger.create_accounts(&accounts).map_err(|error| ledger_stopped(&error))?;
+        self.ledger.create_accounts(&accounts).map_err(|error| ledger_stopped_failure(&error))?;
         self.append("Four accounts in yuan. Only the bank's cash account may be overdrawn.\n");
         self.append_balances_table()
     }
 
-    fn salary_and_card(&mut self) -> Result<(), Failure> {
+    fn show_salary_and_card_payment(&mut self) -> Result<(), Failure> {
         self.append(&format_heading("2. A salary, and a card payment at the baker's"));
         self.post_and_check_statuses(
             &[sample_transfer(1, CASH_ACCOUNT, ANNA_ACCOUNT, 500_000)],
@@ -115,7 +116,7 @@ impl BankDay<'_> {
         self.append_balances_table()
     }
 
-    fn rejected_rent(&mut self) -> Result<(), Failure> {
+    fn show_rejected_rent_payment(&mut self) -> Result<(), Failure> {
         self.append(&format_heading("3. Insufficient funds for the rent"));
         let rent = sample_transfer(3, ANNA_ACCOUNT, LANDLORD_ACCOUNT, 498_000);
         self.post_and_check_statuses(&[rent], &[CreateTransferStatus::ExceedsCredits])?;
@@ -128,7 +129,7 @@ impl BankDay<'_> {
         Ok(())
     }
 
-    fn partial_post(&mut self) -> Result<(), Failure> {
+    fn show_partly_posted_reservation(&mut self) -> Result<(), Failure> {
         self.append(&format_heading("4. The baker takes less than was reserved"));
         let post = Transfer {
             flags: TransferFlags::POST_PENDING_TRANSFER,
@@ -171,7 +172,7 @@ impl BankDay<'_> {
 
     fn append_balances_table(&mut self) -> Result<(), Failure> {
         let ids = DEMO_ACCOUNTS.map(|(_, id, _)| id);
-        let positions = self.ledger.lookup_positions(&ids).map_err(|error| ledger_stopped(&error))?;
+        let positions = self.ledger.lookup_positions(&ids).map_err(|error| ledger_stopped_failure(&error))?;
         let columns = [
             Column::Text("account"),
             Column::Number("posted"),

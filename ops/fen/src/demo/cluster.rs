@@ -202,7 +202,9 @@ fn borrower_account_id(number: u128) -> AccountId {
     AccountId::new((1_000 + number) << 64 | 1)
 }
 
-pub(super) fn expect_done<'a>(statuses: impl IntoIterator<Item = &'a str>) -> Result<(), Failure> {
+pub(super) fn expect_created_or_duplicate<'a>(
+    statuses: impl IntoIterator<Item = &'a str>,
+) -> Result<(), Failure> {
     // The client retries after a timeout, so work that was already done returns a duplicate status.
     let is_done = |status: &&str| ["created", "exists", "day_already_closed"].contains(status);
     match statuses.into_iter().find(|status| !is_done(status)) {
@@ -217,11 +219,13 @@ pub(super) fn expect_done<'a>(statuses: impl IntoIterator<Item = &'a str>) -> Re
 /// the whole loan.
 fn disburse_and_collect_loans(cluster: &dyn Connection) -> Result<LoanPortfolioSummary, Failure> {
     let product = fen_tabular::from_toml(MICROLOAN_PRODUCT_TOML).map_err(Failure::rejected)?;
-    expect_done([cluster.put_product(read_product(&product)?)?.status.name()])?;
+    expect_created_or_duplicate([cluster.put_product(read_product(&product)?)?.status.name()])?;
     let open =
         |number| sample_account(borrower_account_id(number), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
     let accounts: Vec<_> = (0..LOAN_COUNT).map(open).collect();
-    expect_done(cluster.create_accounts(&accounts)?.iter().map(|outcome| outcome.status.name()))?;
+    expect_created_or_duplicate(
+        cluster.create_accounts(&accounts)?.iter().map(|outcome| outcome.status.name()),
+    )?;
     let effective_on = business_date(input::parse_date("effective_on", "2026-03-02")?);
     let disburse = |number: u128| LoanOrder {
         id: 1 << 100 | number,
@@ -230,13 +234,17 @@ fn disburse_and_collect_loans(cluster: &dyn Connection) -> Result<LoanPortfolioS
         act: input::disbursement_action(1, borrower_account_id(number).get(), 120_000, None, None),
     };
     let disbursements: Vec<_> = (0..LOAN_COUNT).map(disburse).collect();
-    expect_done(cluster.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()))?;
+    expect_created_or_duplicate(
+        cluster.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()),
+    )?;
     let spend =
         |number| sample_transfer(2 << 100 | number, borrower_account_id(number), PAYEE_ACCOUNT, 120_000);
     let payments: Vec<_> = (0..LOAN_COUNT).step_by(10).map(spend).collect();
-    expect_done(cluster.create_transfers(&payments)?.iter().map(|outcome| outcome.status.name()))?;
+    expect_created_or_duplicate(
+        cluster.create_transfers(&payments)?.iter().map(|outcome| outcome.status.name()),
+    )?;
     for day in DAY_END_DATES {
-        expect_done([cluster
+        expect_created_or_duplicate([cluster
             .run_day_end(business_date(input::parse_date("through", day)?))?
             .outcome
             .status

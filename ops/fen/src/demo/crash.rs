@@ -3,7 +3,7 @@
 
 use super::bank_day::{CASH_ACCOUNT, CNY_LEDGER, sample_account};
 use super::{format_heading, path_text};
-use crate::errors::{ledger_stopped, open};
+use crate::errors::{ledger_stopped_failure, open};
 use crate::exit::Failure;
 use crate::print::count;
 use fen_book::{AccountFlags, AccountId, TransferId};
@@ -18,7 +18,7 @@ use std::time::Instant;
 /// The payee of the transfers that run during the crash.
 const PAYEE_ACCOUNT: AccountId = AccountId::new(4 << 64 | 1);
 /// First transfer id of this load. The earlier sections use lower ids.
-const FIRST_ID: u128 = 1_000_000;
+const FIRST_TRANSFER_ID: u128 = 1_000_000;
 const TRANSFERS_PER_BATCH: u128 = 1_000;
 /// Number of batches acknowledged before the kill. One more is in flight at that time.
 const ACKNOWLEDGED_BATCHES: u128 = 20;
@@ -43,7 +43,7 @@ pub(super) fn crash_and_recover(ledger_dir: &Path) -> Result<CrashReport, Failur
     {
         let ledger = open(ledger_dir)?;
         let payee = sample_account(PAYEE_ACCOUNT, AccountFlags::NONE);
-        ledger.create_accounts(&[payee]).map_err(|error| ledger_stopped(&error))?;
+        ledger.create_accounts(&[payee]).map_err(|error| ledger_stopped_failure(&error))?;
     }
     let mut child = start(ledger_dir)?;
     let acknowledged = send_load(&mut child);
@@ -90,7 +90,7 @@ fn send_load(child: &mut Child) -> Result<u64, Failure> {
 }
 
 fn batch_transfer_ids(batch: u128) -> impl Iterator<Item = u128> {
-    let first = FIRST_ID + batch * TRANSFERS_PER_BATCH;
+    let first = FIRST_TRANSFER_ID + batch * TRANSFERS_PER_BATCH;
     first..first + TRANSFERS_PER_BATCH
 }
 
@@ -115,7 +115,7 @@ fn verify(ledger: &Ledger, acknowledged: u64, reopened_ms: f64) -> Result<CrashR
     let mut unacknowledged_found = 0;
     for batch in 0..=ACKNOWLEDGED_BATCHES {
         let ids: Vec<TransferId> = batch_transfer_ids(batch).map(TransferId::new).collect();
-        let found = ledger.lookup_transfers(&ids).map_err(|error| ledger_stopped(&error))?;
+        let found = ledger.lookup_transfers(&ids).map_err(|error| ledger_stopped_failure(&error))?;
         let found = found.iter().flatten().count() as u64;
         *found_counts.entry(batch < ACKNOWLEDGED_BATCHES).or_default() += found;
         if batch == ACKNOWLEDGED_BATCHES {
@@ -123,7 +123,7 @@ fn verify(ledger: &Ledger, acknowledged: u64, reopened_ms: f64) -> Result<CrashR
         }
     }
     let acknowledged_found = found_counts.get(&true).copied().unwrap_or_default();
-    let payee = ledger.lookup_accounts(&[PAYEE_ACCOUNT]).map_err(|error| ledger_stopped(&error))?;
+    let payee = ledger.lookup_accounts(&[PAYEE_ACCOUNT]).map_err(|error| ledger_stopped_failure(&error))?;
     let paid = payee.into_iter().flatten().next().map_or(0, |account| account.credits_posted.get());
     let paid = u64::try_from(paid).unwrap_or(u64::MAX);
     let unacknowledged = u64::try_from(TRANSFERS_PER_BATCH).unwrap_or_default();

@@ -51,8 +51,8 @@ pub(super) fn run(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Fai
         let account = bank_day::sample_account(id, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         require_success(order::open_account(connection, account, None)?)?;
     }
-    close_days(connection, input::parse_date("through", "2026-05-31")?)?;
-    Ok(earmarked_funds(connection)?
+    run_day_end_through(connection, input::parse_date("through", "2026-05-31")?)?;
+    Ok(run_earmarked_funds_scenario(connection)?
         + &run_receivable_scenario(connection)?
         + &run_credit_decision_scenario(books, dir)?)
 }
@@ -68,7 +68,7 @@ fn post_payment(
     Ok(order::post_transfers(connection, &[sample_transfer(id, from, to, fen)])?.status)
 }
 
-fn close_days(connection: &dyn Connection, through: Day) -> Result<(), Failure> {
+fn run_day_end_through(connection: &dyn Connection, through: Day) -> Result<(), Failure> {
     let reply = connection.run_day_end(business_date(through))?;
     require_success(CommandOutcome::from(&reply.outcome)).map(drop)
 }
@@ -80,7 +80,7 @@ fn expect_status(actual: &str, expected: &str) -> Result<(), Failure> {
     Err(Failure::rejected(format!("the tour expected {expected}, but the ledger returned {actual}")))
 }
 
-fn earmarked_funds(connection: &dyn Connection) -> Result<String, Failure> {
+fn run_earmarked_funds_scenario(connection: &dyn Connection) -> Result<String, Failure> {
     expect_status(&post_payment(connection, 80_101, CASH_ACCOUNT, CITY_ACCOUNT, 50_000_000)?, "created")?;
     let year_end = input::parse_date("until", "2026-12-31")?;
     let rule = SpendingRule {
@@ -101,7 +101,7 @@ fn earmarked_funds(connection: &dyn Connection) -> Result<String, Failure> {
         &post_payment(connection, 80_105, FUND_ACCOUNT, STAFF_ACCOUNT, 15_000_000)?,
         "exceeds_day_max",
     )?;
-    close_days(connection, year_end)?;
+    run_day_end_through(connection, year_end)?;
     Ok(format!(
         "{}A city gives a firm 500,000.00, for wages only and at most 200,000.00 a day. Wages of \
          150,000.00 are paid. A payment\nto a shop is rejected (`payee_not_allowed`), and so are \
@@ -145,7 +145,7 @@ fn run_receivable_scenario(connection: &dyn Connection) -> Result<String, Failur
     submit_account_action(connection, 0, build_receivable_action(RECEIVABLE_ID, sell))?;
     let proceeds = fetch_formatted_balance(connection, STEELMAKER_ACCOUNT)?;
     expect_status(&post_payment(connection, 82_004, CASH_ACCOUNT, BUYER_ACCOUNT, 100_000_000)?, "created")?;
-    close_days(connection, due_on)?;
+    run_day_end_through(connection, due_on)?;
     let found = connection.run_report(report_query::Receivables(vec![RECEIVABLE_ID]))?.pop().flatten();
     expect_status(&found.map(|found| found.outstanding.to_string()).unwrap_or_default(), "0")?;
     Ok(format!(
@@ -163,7 +163,7 @@ fn run_credit_decision_scenario(books: &Arc<dyn Connection>, dir: &Path) -> Resu
     for (name, text) in CREDIT_POLICY_FILES {
         std::fs::write(dir.join(name), text).map_err(write_error)?;
     }
-    let output = decide::decide_one(
+    let output = decide::decide_one_application(
         &dir.join(CREDIT_POLICY_FILES[0].0),
         books.as_ref(),
         &CREDIT_APPLICATION_JSON.replace('\n', ""),

@@ -5,7 +5,7 @@
 
 use super::bank_day::{sample_account, sample_transfer};
 use super::format_heading;
-use crate::errors::ledger_stopped;
+use crate::errors::ledger_stopped_failure;
 use crate::exit::Failure;
 use crate::print::count;
 use fen_book::{AccountFlags, AccountId, EVENTS_MAX};
@@ -33,14 +33,14 @@ pub(super) fn run(ledger: &Ledger) -> Result<LoadReport, Failure> {
     for ids in ids.chunks(EVENTS_MAX) {
         let accounts: Vec<_> =
             ids.iter().map(|index| sample_account(customer_account_id(*index), AccountFlags::NONE)).collect();
-        ledger.create_accounts(&accounts).map_err(|error| ledger_stopped(&error))?;
+        ledger.create_accounts(&accounts).map_err(|error| ledger_stopped_failure(&error))?;
     }
     let batches: Vec<Body> = (0..BATCH_COUNT).map(build_payment_batch).collect();
     let started = Instant::now();
     let mut in_flight = VecDeque::new();
     let mut transfers = 0_u64;
     let mut await_batch = |ticket: fen_ledger::Ticket| -> Result<(), Failure> {
-        let reply = ticket.wait().map_err(|error| ledger_stopped(&error))?;
+        let reply = ticket.wait().map_err(|error| ledger_stopped_failure(&error))?;
         let fen_ledger::Reply::Transfers(outcomes) = reply else {
             return Err(Failure::rejected("unexpected reply type from the ledger"));
         };
@@ -53,7 +53,7 @@ pub(super) fn run(ledger: &Ledger) -> Result<LoadReport, Failure> {
         if in_flight.len() == IN_FLIGHT_MAX {
             in_flight.pop_front().map_or(Ok(()), &mut await_batch)?;
         }
-        in_flight.push_back(ledger.submit(body).map_err(|error| ledger_stopped(&error))?);
+        in_flight.push_back(ledger.submit(body).map_err(|error| ledger_stopped_failure(&error))?);
     }
     in_flight.into_iter().try_for_each(await_batch)?;
     Ok(LoadReport { transfers, seconds: started.elapsed().as_secs_f64() })

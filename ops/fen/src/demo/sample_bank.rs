@@ -6,7 +6,7 @@
 mod borrowers;
 
 use super::bank_day::{sample_account, sample_transfer};
-use super::cluster::{expect_done, start_nodes};
+use super::cluster::{expect_created_or_duplicate, start_nodes};
 use crate::connect::create_runtime;
 use crate::exit::Failure;
 use borrowers::{PRODUCTS, SampleCustomer};
@@ -47,7 +47,7 @@ const SALARIES_ACCOUNT: (AccountId, u16) = (bank_account(3), 5201);
 const PREMISES_ACCOUNT: (AccountId, u16) = (bank_account(4), 5301);
 
 /// The code of savings accounts in the chart of accounts.
-const SAVINGS_CODE: u16 = 2011;
+const SAVINGS_ACCOUNT_CODE: u16 = 2011;
 
 /// The deposit product of those accounts.
 const SAVINGS_PRODUCT: u128 = 201;
@@ -57,7 +57,7 @@ const SAVER_INDEXES: Range<u32> = 280..310;
 
 /// The indexes of the vendors whose loans are repaid from takings, and the week in which they borrow.
 const VENDOR_INDEXES: Range<u32> = 310..318;
-const VENDORS_WEEK: u32 = 30;
+const VENDOR_LOAN_START_WEEK: u32 = 30;
 
 /// The product of those loans.
 const TAKINGS_PRODUCT: u128 = 4;
@@ -66,7 +66,7 @@ const TAKINGS_PRODUCT: u128 = 4;
 const CARD_PROCESSOR_ACCOUNT: AccountId = AccountId::new(900 << 64 | 1);
 
 /// Loans are written off at the first month-end on which they are this many days past due.
-const WRITE_OFF_DAYS: u32 = 210;
+const WRITE_OFF_DAYS_PAST_DUE: u32 = 210;
 
 const CONTACT_NOTES: [&str; 3] = [
     "Called. The stall was closed for repairs and has reopened.",
@@ -121,11 +121,11 @@ fn simulate_year(books: &dyn Connection, customers: &dyn CustomerFile, today: Da
     bank.open()?;
     while bank.day < today {
         bank.disburse_weekly_loans()?;
-        bank.receive_income()?;
-        if bank.week == VENDORS_WEEK {
-            bank.lend_against_takings()?;
-        } else if bank.week > VENDORS_WEEK {
-            bank.receive_sales()?;
+        bank.credit_borrower_income()?;
+        if bank.week == VENDOR_LOAN_START_WEEK {
+            bank.disburse_takings_loans()?;
+        } else if bank.week > VENDOR_LOAN_START_WEEK {
+            bank.settle_vendor_card_sales()?;
         }
         let next = bank.day.plus_days(7).unwrap_or(today).min(today);
         if next.ymd().1 != bank.day.ymd().1 {
@@ -161,7 +161,7 @@ fn officer_assignment_action(customer: SampleCustomer) -> (AccountId, AgreementA
 
 fn expect_outcome(outcome: Result<CommandOutcome, CommandError>) -> Result<(), Failure> {
     let outcome = outcome.map_err(|error| Failure::rejected(format!("sample bank: {error}")))?;
-    expect_done([outcome.status.as_str()])
+    expect_created_or_duplicate([outcome.status.as_str()])
 }
 
 impl BankSimulation<'_> {
@@ -174,7 +174,7 @@ impl BankSimulation<'_> {
     fn advance_business_date(&mut self, day: Day) -> Result<(), Failure> {
         self.day = day;
         let closed = self.books.run_day_end(business_date(day.plus_days(-1).unwrap_or(day)))?;
-        expect_done([closed.outcome.status.name()])
+        expect_created_or_duplicate([closed.outcome.status.name()])
     }
 
     /// Sends a batch of agreement operations, each with its account.
@@ -185,17 +185,21 @@ impl BankSimulation<'_> {
         let order =
             |(account_id, act)| AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
         let command = AgreementCommand::Orders(actions.into_iter().map(order).collect());
-        expect_done(
+        expect_created_or_duplicate(
             self.books.execute_agreement_command(&command)?.iter().map(|outcome| outcome.status.name()),
         )
     }
 
     fn post_transfers(&self, transfers: &[Transfer]) -> Result<(), Failure> {
-        expect_done(self.books.create_transfers(transfers)?.iter().map(|outcome| outcome.status.name()))
+        expect_created_or_duplicate(
+            self.books.create_transfers(transfers)?.iter().map(|outcome| outcome.status.name()),
+        )
     }
 
     fn open_accounts(&self, accounts: &[Account]) -> Result<(), Failure> {
-        expect_done(self.books.create_accounts(accounts)?.iter().map(|outcome| outcome.status.name()))
+        expect_created_or_duplicate(
+            self.books.create_accounts(accounts)?.iter().map(|outcome| outcome.status.name()),
+        )
     }
 
     fn onboard_customers(&self, customers: &[SampleCustomer], code: u16) -> Result<(), Failure> {
@@ -234,15 +238,19 @@ impl BankSimulation<'_> {
                 "amortisation": "equal_instalment", "auto_debit": true,
                 "provisioning": provision_rates(),
             });
-            expect_done([self.books.put_product(read_product(&terms)?)?.status.name()])?;
+            expect_created_or_duplicate([self.books.put_product(read_product(&terms)?)?.status.name()])?;
         }
         let own = |(id, code)| Account { code: Code::new(code), ..sample_account(id, AccountFlags::NONE) };
         self.open_accounts(&[CASH_ACCOUNT, CAPITAL_ACCOUNT, SALARIES_ACCOUNT, PREMISES_ACCOUNT].map(own))?;
         self.post_voucher("Share capital paid in", &[(CASH_ACCOUNT.0, 4_500_000)], CAPITAL_ACCOUNT.0)?;
         let savers: Vec<SampleCustomer> = SAVER_INDEXES.map(SampleCustomer).collect();
-        self.onboard_customers(&savers, SAVINGS_CODE)?;
+        self.onboard_customers(&savers, SAVINGS_ACCOUNT_CODE)?;
         let savings = json!({"id": SAVINGS_PRODUCT.to_string(), "ledger": CNY_LEDGER, "annual_rate": "1.8"});
-        expect_done([self.books.put_deposit_product(read_deposit_product(&savings)?)?.status.name()])?;
+        expect_created_or_duplicate([self
+            .books
+            .put_deposit_product(read_deposit_product(&savings)?)?
+            .status
+            .name()])?;
         let deposit = AgreementAction::OpenDeposit { product_id: SAVINGS_PRODUCT, renews: false };
         self.execute(savers.iter().map(|saver| (saver.account_id(), deposit.clone())))?;
         let pay_in = |saver: &SampleCustomer| {
@@ -283,7 +291,7 @@ impl BankSimulation<'_> {
             assignments.push(officer_assignment_action(customer));
             self.borrowers.push((customer, self.week));
         }
-        expect_done(
+        expect_created_or_duplicate(
             self.books.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()),
         )?;
         self.post_transfers(&withdrawals)?;
@@ -291,7 +299,7 @@ impl BankSimulation<'_> {
     }
 
     /// Pays in the borrowers' income. After a bad spell they make up for the weeks that they missed.
-    fn receive_income(&mut self) -> Result<(), Failure> {
+    fn credit_borrower_income(&mut self) -> Result<(), Failure> {
         let mut payments = Vec::new();
         for (customer, since) in self.borrowers.clone() {
             let (week, bad) = (self.week - since, customer.weeks_without_income());
@@ -310,9 +318,9 @@ impl BankSimulation<'_> {
     }
 
     /// Lends to the vendors. A saver guarantees each loan, and each vendor pledges equipment.
-    fn lend_against_takings(&mut self) -> Result<(), Failure> {
+    fn disburse_takings_loans(&mut self) -> Result<(), Failure> {
         let product = json!({"id": TAKINGS_PRODUCT.to_string(), "ledger": CNY_LEDGER, "provisioning": provision_rates()});
-        expect_done([self.books.put_product(read_product(&product)?)?.status.name()])?;
+        expect_created_or_duplicate([self.books.put_product(read_product(&product)?)?.status.name()])?;
         let vendors: Vec<SampleCustomer> = VENDOR_INDEXES.map(SampleCustomer).collect();
         self.onboard_customers(&vendors, 1)?;
         self.open_accounts(&[sample_account(
@@ -333,7 +341,7 @@ impl BankSimulation<'_> {
             year_days: 365,
             sale_code: 0,
         }
-        .with_minimum_divisor(18);
+        .with_minimum_payment_divisor(18);
         let send = |action: &dyn Fn(SampleCustomer) -> MicrofinanceAction| {
             self.execute(
                 vendors
@@ -378,7 +386,7 @@ impl BankSimulation<'_> {
     }
 
     /// Settles the vendors' card sales of the week. They withdraw most of the money.
-    fn receive_sales(&mut self) -> Result<(), Failure> {
+    fn settle_vendor_card_sales(&mut self) -> Result<(), Failure> {
         let mut payments = Vec::new();
         for vendor in VENDOR_INDEXES.map(SampleCustomer) {
             let sales = u128::from(200_000 + vendor.pseudorandom_below(100 + self.week, 700_000));
@@ -399,7 +407,7 @@ impl BankSimulation<'_> {
         let (year, month, _) = self.day.ymd();
         let costs = [(SALARIES_ACCOUNT.0, 9_000 + 150 * u128::from(self.week)), (PREMISES_ACCOUNT.0, 3_200)];
         self.post_voucher(&format!("Salaries and rent for {year}-{month:02}"), &costs, CASH_ACCOUNT.0)?;
-        let query = WorkListQuery { days_min: WRITE_OFF_DAYS, ..WorkListQuery::default() };
+        let query = WorkListQuery { days_min: WRITE_OFF_DAYS_PAST_DUE, ..WorkListQuery::default() };
         for case in collections::overdue_loans(self.books, query)?.loans {
             expect_outcome(submit_loan_event(
                 self.books,

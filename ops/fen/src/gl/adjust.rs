@@ -6,7 +6,7 @@ use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{self, print_outcome, require_success};
 use crate::print;
 use clap::Args;
-use fen_accounting::days::ensure_closed;
+use fen_accounting::days::ensure_day_closed;
 use fen_accounting::late;
 use fen_book::{AccountId, TransferId};
 use fen_terms::Day;
@@ -46,12 +46,12 @@ pub(super) struct AdjustArguments {
 pub(super) fn post_adjustment(arguments: &AdjustArguments, json: bool) -> Result<Exit, Failure> {
     let AdjustArguments { date, debit, credit, .. } = arguments;
     let books = arguments.charted.books.open()?;
-    ensure_closed(books.as_ref(), *date)?;
+    ensure_day_closed(books.as_ref(), *date)?;
     let ledger = order::require_account(books.as_ref(), *debit)?.ledger.get();
     let amount = order::parse_amount(&arguments.amount, ledger)?;
     let id = arguments.id.unwrap_or_else(order::new_id);
     let accounts = (AccountId::new(*debit), AccountId::new(*credit));
-    let entry = late::build_late_entry(TransferId::new(id), accounts, (amount, ledger), *date);
+    let entry = late::build_backdated_entry(TransferId::new(id), accounts, (amount, ledger), *date);
     let outcome = require_success(post_transfers(books.as_ref(), &[entry])?)?;
     let message = translate!(
         "cli-gl-debited-and-credited",

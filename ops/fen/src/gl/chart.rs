@@ -5,12 +5,12 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::print::{self, Column, count};
 use clap::Args;
-use fen_accounting::balances::{accounts_with_code, source_balances};
-use fen_accounting::chart::UnmappedSource;
-use fen_accounting::{BalanceSource, Chart, ChartAccount};
+use fen_accounting::balances::{accounts_with_code, balances_by_mapping_key};
+use fen_accounting::chart::UnmappedBalance;
+use fen_accounting::{Chart, ChartAccount, ChartMappingKey};
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_connection::Connection;
-use fen_export::Address;
+use fen_export::LedgerAddress;
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -29,32 +29,33 @@ pub(super) struct Arguments {
     #[arg(value_name = "FILE", default_value = "chart.toml")]
     chart: PathBuf,
     #[command(flatten)]
-    books: Address,
+    books: LedgerAddress,
 }
 
 /// The result of comparing a chart with a ledger.
 #[derive(Default)]
 struct ChartComparison {
-    missing: Vec<UnmappedSource>,
+    missing: Vec<UnmappedBalance>,
     unknown: Vec<String>,
     unused: Vec<u16>,
 }
 
 fn compare_chart_with_ledger(chart: &Chart, books: &dyn Connection) -> Result<ChartComparison, Failure> {
-    let all = source_balances(books, None, &|role| chart.splits_by_product(role))?;
+    let all = balances_by_mapping_key(books, None, &|role| chart.splits_by_product(role))?;
     // Every product has an account for every role, so the accounts of one role are enough to list the
     // products.
     let mut products = Vec::new();
     for ledger in all.iter().map(|balance| balance.ledger).collect::<std::collections::BTreeSet<_>>() {
         for account in accounts_with_code(books, ledger, CONTROL_CODE)? {
-            if let BalanceSource::Loans { product: Some(product), .. } = BalanceSource::from_account(&account)
+            if let ChartMappingKey::Loans { product: Some(product), .. } =
+                ChartMappingKey::from_account(&account)
             {
                 products.push(product);
             }
         }
     }
     Ok(ChartComparison {
-        missing: chart.unmapped_sources(&all),
+        missing: chart.unmapped_balances(&all),
         unknown: chart.unknown_products(&products),
         unused: chart.unused_codes(&all),
     })
@@ -89,7 +90,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let errors: Vec<String> =
         missing.chain(comparison.unknown).map(|problem| format!("{}: {problem}", path.display())).collect();
     let failure = Failure::rejected(errors.join("\n"));
-    let remedies: Vec<String> = comparison.missing.iter().map(UnmappedSource::suggested_toml).collect();
+    let remedies: Vec<String> = comparison.missing.iter().map(UnmappedBalance::suggested_toml).collect();
     if remedies.is_empty() {
         return Err(failure);
     }
@@ -160,7 +161,7 @@ fn chart_report_json(chart: &Chart, comparison: &ChartComparison) -> String {
         json!({"number": account.number, "name": account.name, "kind": account.kind.name(), "branch": account.branch,
             "codes": account.codes, "roles": roles, "products": products})
     };
-    let missing = |missing: &UnmappedSource| json!({"what": missing.description(), "accounts": missing.accounts, "add": missing.suggested_toml()});
+    let missing = |missing: &UnmappedBalance| json!({"what": missing.description(), "accounts": missing.accounts, "add": missing.suggested_toml()});
     let object = json!({
         "name": chart.name, "currency": chart.currency.code(),
         "accounts": declared_accounts(chart).map(account).collect::<Vec<_>>(),

@@ -7,7 +7,7 @@ use crate::order::print_outcome;
 use crate::print::{self, Column, count};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
-use fen_accounting::close::{self, ClosingLine, YearEndClosePlan};
+use fen_accounting::close::{self, YearEndClosePlan, YearEndClosingEntry};
 use fen_accounting::omissions::{self, PeriodEndOmission};
 use fen_accounting::{AccountingError, Chart, PostingSide};
 use fen_connection::ConnectionError;
@@ -69,7 +69,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     print_stdout(&if json {
         closing_report_json(&chart, &closing, posted_counts, &omissions)
     } else {
-        let notes = format_missed_steps(&omissions, year, &arguments.charted.to_command_line());
+        let notes = format_missed_period_end_steps(&omissions, year, &arguments.charted.to_command_line());
         format_closing_report(&chart, &closing, posted_counts) + &notes
     })?;
     Ok(Exit::Done)
@@ -92,7 +92,7 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
             result => result?,
         };
     }
-    let notes = format_missed_steps(&omissions, period, &chart_arguments.to_command_line());
+    let notes = format_missed_period_end_steps(&omissions, period, &chart_arguments.to_command_line());
     let forgotten: Vec<String> = omissions.iter().map(ToString::to_string).collect();
     if *preview && json {
         let plan = json!({"from": first.to_string(), "to": last.to_string(), "forgotten": forgotten, "preview": true});
@@ -112,7 +112,7 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
 }
 
 /// Formats the steps that appear to have been missed, with their remedies.
-fn format_missed_steps(
+fn format_missed_period_end_steps(
     omissions: &[PeriodEndOmission],
     year: BusinessYear,
     ledger_arguments: &str,
@@ -168,7 +168,7 @@ fn format_closing_report(
         Column::Number(text!("cli-common-credit")),
     ];
     let rows = closing.lines.iter().map(|line| {
-        let ClosingLine { chart_index: place, ledger, side, amount, account, .. } = *line;
+        let YearEndClosingEntry { chart_index: place, ledger, side, amount, account, .. } = *line;
         let chart_account = &chart.accounts[place];
         let amount = print::unsigned_money(ledger, amount);
         // Income has a credit balance, which a debit closes.
@@ -223,7 +223,7 @@ fn closing_report_json(
     posted_counts: Option<(usize, usize)>,
     omissions: &[PeriodEndOmission],
 ) -> String {
-    let line = |line: &ClosingLine| {
+    let line = |line: &YearEndClosingEntry| {
         let account = &chart.accounts[line.chart_index];
         json!({"account": account.number, "name": account.name, "account_id": line.account.get().to_string(),
             "ledger": line.ledger, "side": posting_side_name(line.side), "amount": line.amount.to_string(),

@@ -1,6 +1,6 @@
 //! `fen gl day`: exports a day's journal for the bank's accounting system.
 
-use super::{ChartArguments, plain_money};
+use super::{ChartArguments, format_money_ungrouped};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids;
 use clap::Args;
@@ -71,7 +71,11 @@ fn journal_to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure
             effective_date: counts_on,
         } = line;
         let amount = |total| {
-            if total == fen_ledger::Total::default() { String::new() } else { plain_money(ledger, total) }
+            if total == fen_ledger::Total::default() {
+                String::new()
+            } else {
+                format_money_ungrouped(ledger, total)
+            }
         };
         let row = [
             counts_on.to_string(),
@@ -79,7 +83,7 @@ fn journal_to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure
             branch.to_owned(),
             currency_label(ledger),
             number.to_owned(),
-            fen_tabular::as_text_cell(name).into_owned(),
+            fen_tabular::escape_formula_cell(name).into_owned(),
             amount(debit),
             amount(credit),
             transfers.to_string(),

@@ -7,8 +7,10 @@ use crate::ids::parse_id_or_iban;
 use crate::order;
 use crate::print::{self, Column};
 use clap::Args;
-use fen_accounting::days::ensure_closed;
-use fen_accounting::exchange::{self, CurrencyPosition, ExchangeOrder, PositionRevaluation, rate_date};
+use fen_accounting::days::ensure_day_closed;
+use fen_accounting::exchange::{
+    self, CurrencyPosition, ExchangeOrder, PositionRevaluation, current_rate_date,
+};
 use fen_accounting::rates::PARTS_PER_MILLION;
 use fen_accounting::{DebitsAndCredits, PostingSide};
 use fen_book::TransferId;
@@ -107,7 +109,7 @@ pub(super) fn show_currency_positions(arguments: &PositionsArguments, json: bool
     let chart = arguments.charted.read()?;
     let base_currency = chart.currency;
     let connection = arguments.charted.books.open()?;
-    let positions = exchange::positions_and_results(connection.as_ref(), &chart)?;
+    let positions = exchange::positions_with_unclosed_income(connection.as_ref(), &chart)?;
     for omitted in exchange::unmapped_foreign_balances(connection.as_ref(), &chart)? {
         eprintln!("fen: {}", translate!("cli-gl-not-included-run-fen-gl-chart-file", omitted));
     }
@@ -162,10 +164,10 @@ pub(super) fn revalue_positions(arguments: &RevalueArguments, json: bool) -> Res
     let connection = arguments.charted.books.open()?;
     let day = match arguments.on {
         Some(day) => {
-            ensure_closed(connection.as_ref(), day)?;
+            ensure_day_closed(connection.as_ref(), day)?;
             day
         }
-        None => rate_date(connection.as_ref())?,
+        None => current_rate_date(connection.as_ref())?,
     };
     let revalued = exchange::plan_revaluation(connection.as_ref(), &chart, &rates, day)?;
     let posted = if arguments.preview {
@@ -237,7 +239,7 @@ pub(super) fn run_currency_exchange(
     let amount = order::parse_amount(&arguments.amount, from)?;
     let id = arguments.id.unwrap_or_else(order::new_id);
     let order = ExchangeOrder { id: TransferId::new(id), payer, payee, amount, margin_ppm: arguments.margin };
-    let plan = order.plan(&rates, rate_date(connection.as_ref())?)?;
+    let plan = order.plan(&rates, current_rate_date(connection.as_ref())?)?;
     let is_new = if arguments.preview { None } else { Some(plan.execute(connection.as_ref())?) };
     if json {
         let response = json!({"id": id.to_string(), "paid": amount.to_string(), "received": plan.received.to_string(),

@@ -7,7 +7,7 @@ use crate::order;
 use crate::print::{self, Column, count};
 use clap::Args;
 use fen_accounting::bank_statement::{
-    self, BankEntry, BankStatement, MissingPart, NotBooked, find_statement_gaps,
+    self, BankStatement, BankStatementEntry, StatementGap, UnbookedReason, find_statement_gaps,
 };
 use fen_accounting::reconcile::{LedgerEntry, Reconciliation, reconcile};
 use fen_book::AccountId;
@@ -49,7 +49,7 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let mut statements = Vec::new();
     for path in &arguments.files {
-        add_unique(&mut statements, read(path, arguments.map.as_deref())?);
+        add_unique_statements(&mut statements, read(path, arguments.map.as_deref())?);
     }
     let connection = arguments.books.open()?;
     let ledger = order::require_account(connection.as_ref(), arguments.account)?.ledger.get();
@@ -71,11 +71,13 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let reconciled =
         reconcile(connection.as_ref(), AccountId::new(arguments.account), &statements, arguments.days)?;
-    let unbooked: Vec<&(NotBooked, BankEntry)> =
+    let unbooked: Vec<&(UnbookedReason, BankStatementEntry)> =
         statements.iter().flat_map(|statement| &statement.skipped).collect();
-    let missing: Vec<String> =
-        find_statement_gaps(&statements).into_iter().map(|part| describe_missing(ledger, part)).collect();
-    let findings = StatementFindings { unbooked, missing };
+    let missing: Vec<String> = find_statement_gaps(&statements)
+        .into_iter()
+        .map(|part| describe_missing_statement_part(ledger, part))
+        .collect();
+    let findings = BankStatementFindings { unbooked, missing };
     print_stdout(&if json {
         format_json(&reconciled, &findings)
     } else {
@@ -85,25 +87,25 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Findings about the statements themselves.
-struct StatementFindings<'s> {
+struct BankStatementFindings<'s> {
     /// Entries in the statements that the other bank has not booked.
-    unbooked: Vec<&'s (NotBooked, BankEntry)>,
+    unbooked: Vec<&'s (UnbookedReason, BankStatementEntry)>,
     /// Descriptions of the missing parts.
     missing: Vec<String>,
 }
 
-fn describe_missing(ledger: u32, part: MissingPart) -> String {
+fn describe_missing_statement_part(ledger: u32, part: StatementGap) -> String {
     match part {
-        MissingPart::End((day, balance)) => format!(
+        StatementGap::End((day, balance)) => format!(
             "the statement that begins on {day} with {} is truncated: it has no closing balance; \
              download it again",
             print::money(ledger, balance)
         ),
-        MissingPart::NextPage(day) => format!(
+        StatementGap::NextPage(day) => format!(
             "a page is missing: the statement{} says that another page follows; supply all its pages",
             day.map_or_else(String::new, |day| format!(" up to {day}"))
         ),
-        MissingPart::Between((closed_on, closing), (opened_on, opening)) => format!(
+        StatementGap::Between((closed_on, closing), (opened_on, opening)) => format!(
             "a statement is missing: the one up to {closed_on} closes with {}, and the next, from {opened_on}, opens with {}",
             print::money(ledger, closing),
             print::money(ledger, opening)
@@ -113,7 +115,7 @@ fn describe_missing(ledger: u32, part: MissingPart) -> String {
 
 /// Adds statements, skipping duplicates. A daily statement recurs in the monthly one and in concatenated
 /// files.
-fn add_unique(statements: &mut Vec<BankStatement>, incoming: Vec<BankStatement>) {
+fn add_unique_statements(statements: &mut Vec<BankStatement>, incoming: Vec<BankStatement>) {
     for statement in incoming {
         if !statements.contains(&statement) {
             statements.push(statement);
@@ -129,7 +131,7 @@ fn read(path: &Path, map: Option<&Path>) -> Result<Vec<BankStatement>, Failure> 
     match (parsed, map) {
         (Ok(parsed), _) => Ok(parsed),
         (Err(_no_statement), Some(map)) if !bank_statement::has_known_format(&bytes) => {
-            Ok(fen_import::read_statements(path, map, &crate::progress::import_bars())?)
+            Ok(fen_import::read_statements(path, map, &crate::progress::import_progress_callback())?)
         }
         (Err(message), _) => {
             let failure = Failure::rejected(format!("{}: {message}", path.display()));
@@ -155,9 +157,10 @@ fn select_account(
     names.dedup();
     let mut selected = all;
     let first = selected.first().map(|statement| statement.account.clone()).unwrap_or_default();
-    let is_other = |statement: &BankStatement| !statement.belongs_to(&first) && statement.account != first;
+    let is_other =
+        |statement: &BankStatement| !statement.belongs_to_account(&first) && statement.account != first;
     if let Some(name) = requested {
-        selected.retain(|statement| statement.belongs_to(name));
+        selected.retain(|statement| statement.belongs_to_account(name));
     } else if selected.iter().any(is_other) {
         let message = translate!("cli-gl-statements-are-for-several-accounts", names = names.join(", "));
         let last = print::shell_quote(names.last().map_or("ACCOUNT", String::as_str));
@@ -180,7 +183,7 @@ fn select_account(
 fn format_text(
     ledger: u32,
     reconciled: &Reconciliation,
-    StatementFindings { unbooked, missing }: &StatementFindings<'_>,
+    BankStatementFindings { unbooked, missing }: &BankStatementFindings<'_>,
 ) -> String {
     let money = |amount| print::money(ledger, amount);
     let columns = [
@@ -189,7 +192,7 @@ fn format_text(
         Column::Text(text!("cli-common-reference")),
         Column::Text(text!("cli-gl-text")),
     ];
-    let theirs = |entry: &BankEntry| {
+    let theirs = |entry: &BankStatementEntry| {
         vec![entry.booked_on.to_string(), money(entry.amount), entry.references.join(" "), entry.text.clone()]
     };
     let ours = |entry: &LedgerEntry| {
@@ -213,13 +216,13 @@ fn format_text(
     }
     if !unbooked.is_empty() {
         out += &(translate_paragraph!("cli-gl-skipped-these-are-listed-in-files") + "\n");
-        let row = |(reason, entry): &&(NotBooked, BankEntry)| {
+        let row = |(reason, entry): &&(UnbookedReason, BankStatementEntry)| {
             vec![
                 entry.booked_on.to_string(),
                 money(entry.amount),
                 match reason {
-                    NotBooked::Expected => text!("cli-gl-expected-or-pending"),
-                    NotBooked::Interim => text!("cli-gl-in-interim-report"),
+                    UnbookedReason::Expected => text!("cli-gl-expected-or-pending"),
+                    UnbookedReason::Interim => text!("cli-gl-in-interim-report"),
                 }
                 .to_owned(),
                 entry.text.clone(),
@@ -254,9 +257,9 @@ fn format_text(
 
 fn format_json(
     reconciled: &Reconciliation,
-    StatementFindings { unbooked, missing }: &StatementFindings<'_>,
+    BankStatementFindings { unbooked, missing }: &BankStatementFindings<'_>,
 ) -> String {
-    let theirs = |entry: &BankEntry| json!({"date": entry.booked_on.to_string(), "amount": entry.amount.to_string(), "references": entry.references, "text": entry.text});
+    let theirs = |entry: &BankStatementEntry| json!({"date": entry.booked_on.to_string(), "amount": entry.amount.to_string(), "references": entry.references, "text": entry.text});
     let ours = |entry: &LedgerEntry| {
         json!({"date": entry.booked_on.to_string(), "amount": entry.amount.to_string(), "transfer_id": entry.transfer.id.get().to_string(),
         "reference": entry.transfer.user_data_128.to_string()})
@@ -282,8 +285,11 @@ mod tests {
         let statement_for =
             |account: &str| BankStatement { account: account.to_owned(), ..BankStatement::default() };
         let mut statements = Vec::new();
-        add_unique(&mut statements, vec![statement_for("1"), statement_for("1"), statement_for("2")]);
-        add_unique(&mut statements, vec![statement_for("2")]);
+        add_unique_statements(
+            &mut statements,
+            vec![statement_for("1"), statement_for("1"), statement_for("2")],
+        );
+        add_unique_statements(&mut statements, vec![statement_for("2")]);
         assert_eq!(statements, [statement_for("1"), statement_for("2")]);
     }
 }

@@ -93,7 +93,7 @@ pub(super) fn balance_sheet(arguments: &BalanceSheetArguments, json: bool) -> Re
         Ok(statements::build_balance_sheets(&balances, &chart))
     };
     let sheets = sheets_of(*date)?;
-    let before = year_before(*date);
+    let before = same_day_last_year(*date);
     let previous = if shared.previous { sheets_of(before)? } else { Vec::new() };
     let previous_sheet = |ledger: u32| previous.iter().find(|sheet| sheet.ledger == ledger);
     // After conversion to one currency, a sheet may be off by revaluation differences that have not been
@@ -102,7 +102,7 @@ pub(super) fn balance_sheet(arguments: &BalanceSheetArguments, json: bool) -> Re
     let title = translate_line!("cli-gl-balance-sheet-of", date, chart = chart.name);
     print_stdout(&if json {
         let to_json = |sheets: &[BalanceSheetReport]| -> Vec<Value> {
-            sheets.iter().map(|sheet| sheet_json(&chart, sheet)).collect()
+            sheets.iter().map(|sheet| balance_sheet_json(&chart, sheet)).collect()
         };
         let mut all = json!({"date": date.to_string(), "chart": chart.name, "balanced": is_balanced, "sheets": to_json(&sheets)});
         if shared.previous {
@@ -120,7 +120,7 @@ pub(super) fn balance_sheet(arguments: &BalanceSheetArguments, json: bool) -> Re
                 .as_ref()
                 .map(|_| previous_sheet(sheet.ledger).cloned().unwrap_or(none(sheet.ledger)));
             let all: Vec<&BalanceSheetReport> = [sheet].into_iter().chain(previous.as_ref()).collect();
-            format_sheet(&chart, &all, headings.as_ref())
+            format_balance_sheet(&chart, &all, headings.as_ref())
         };
         let sheets: String = sheets.iter().map(format_one).collect();
         let help = translate_paragraph!(
@@ -134,7 +134,7 @@ pub(super) fn balance_sheet(arguments: &BalanceSheetArguments, json: bool) -> Re
 }
 
 /// Returns the same day one year earlier. The last day of a month maps to that month's last day.
-fn year_before(day: Day) -> Day {
+fn same_day_last_year(day: Day) -> Day {
     let next = day.plus_days(1).filter(|next| next.ymd().2 == 1);
     let before = match next {
         Some(first) => first.plus_months(-12).and_then(|first| first.plus_days(-1)),
@@ -197,7 +197,11 @@ fn total_row(name: &str, amounts: impl IntoIterator<Item = String>) -> Vec<Strin
 }
 
 /// Formats a balance sheet, optionally alongside the previous year's.
-fn format_sheet(chart: &Chart, sheets: &[&BalanceSheetReport], headings: Option<&[String; 2]>) -> String {
+fn format_balance_sheet(
+    chart: &Chart,
+    sheets: &[&BalanceSheetReport],
+    headings: Option<&[String; 2]>,
+) -> String {
     let ledger = sheets[0].ledger;
     let all: Vec<ColumnAmounts<'_>> = sheets.iter().map(|sheet| &sheet.totals[..]).collect();
     let none = vec![DebitsAndCredits::default(); sheets.len()];
@@ -238,7 +242,7 @@ fn amount_json(chart: &Chart, index: usize, sum: &DebitsAndCredits) -> Value {
         "balance": format!("{sign}{amount}"), "debits": sum.debits.to_string(), "credits": sum.credits.to_string()})
 }
 
-fn sheet_json(chart: &Chart, sheet: &BalanceSheetReport) -> Value {
+fn balance_sheet_json(chart: &Chart, sheet: &BalanceSheetReport) -> Value {
     let balances: Vec<Value> =
         sheet.totals.iter().map(|(index, sum)| amount_json(chart, *index, sum)).collect();
     let (sign, result) = normal_side_balance(AccountKind::Equity, &sheet.result);
@@ -277,7 +281,7 @@ pub(super) fn show_income_statement(
         })
     };
     let days = (*from, *to);
-    let before = (year_before(*from), year_before(*to));
+    let before = (same_day_last_year(*from), same_day_last_year(*to));
     let balances = balances_for(days)?;
     let previous = if shared.previous { balances_for(before)? } else { ChartTotals::new() };
     let ledgers: BTreeSet<u32> = balances.keys().chain(previous.keys()).map(|(ledger, _)| *ledger).collect();
@@ -288,7 +292,7 @@ pub(super) fn show_income_statement(
         let to_json = |balances: &ChartTotals| -> Vec<Value> {
             ledgers
                 .iter()
-                .map(|ledger| income_json(&chart, *ledger, &for_ledger(balances, *ledger)))
+                .map(|ledger| income_statement_json(&chart, *ledger, &for_ledger(balances, *ledger)))
                 .collect()
         };
         let mut all = json!({"from": from.to_string(), "to": to.to_string(), "chart": chart.name, "statements": to_json(&balances)});
@@ -305,7 +309,7 @@ pub(super) fn show_income_statement(
     for ledger in &ledgers {
         let (current, prior) = (for_ledger(&balances, *ledger), for_ledger(&previous, *ledger));
         let all: &[ColumnAmounts<'_>] = if shared.previous { &[&current, &prior] } else { &[&current] };
-        out += &format_income(&chart, *ledger, all, headings.as_ref());
+        out += &format_income_statement(&chart, *ledger, all, headings.as_ref());
     }
     let footer = if ledgers.is_empty() {
         translate_paragraph!("cli-gl-there-was-no-income-and-no-expense")
@@ -332,7 +336,7 @@ fn net_profit_or_loss(balances: &[(usize, DebitsAndCredits)]) -> (bool, Total) {
 }
 
 /// Formats an income statement, optionally alongside the previous year's.
-fn format_income(
+fn format_income_statement(
     chart: &Chart,
     ledger: u32,
     all: &[ColumnAmounts<'_>],
@@ -359,7 +363,7 @@ fn format_income(
     format!("\n{}\n\n{}", print::currency(ledger), format_table(table, headings))
 }
 
-fn income_json(chart: &Chart, ledger: u32, balances: &[(usize, DebitsAndCredits)]) -> Value {
+fn income_statement_json(chart: &Chart, ledger: u32, balances: &[(usize, DebitsAndCredits)]) -> Value {
     let lines: Vec<Value> = balances.iter().map(|(index, sum)| amount_json(chart, *index, sum)).collect();
     let (is_loss, amount) = net_profit_or_loss(balances);
     let sign = if is_loss { "-" } else { "" };

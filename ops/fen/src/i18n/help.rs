@@ -2,7 +2,7 @@
 //! another language, the texts are replaced before parsing, and the few that `clap` adds itself are replaced
 //! afterwards.
 
-use super::{IN_ENGLISH, output_language};
+use super::{IS_ENGLISH_FORCED, output_language};
 use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorFormatter, ErrorKind};
 use clap::{Arg, Command, Parser};
@@ -57,7 +57,7 @@ pub(crate) fn parse<T: Parser>() -> T {
     let parsed = parsed.and_then(|mut matches| {
         let is_for_staff = matches.subcommand_name().is_some_and(|name| STAFF_COMMANDS.contains(&name));
         let arguments = T::from_arg_matches_mut(&mut matches)?;
-        IN_ENGLISH.store(!is_for_staff, Ordering::Relaxed);
+        IS_ENGLISH_FORCED.store(!is_for_staff, Ordering::Relaxed);
         Ok(arguments)
     });
     parsed.unwrap_or_else(|error| print_clap_error_and_exit(&error, &command))
@@ -117,8 +117,11 @@ pub(super) fn value_help(command: &Command, parent: &str) -> Vec<(String, String
     let mut found = Vec::new();
     for argument in command.get_arguments() {
         for value in argument.get_possible_values() {
-            let id =
-                format!("{id}.value-{}-{}", argument_key(argument), to_message_id_segment(value.get_name()));
+            let id = format!(
+                "{id}.value-{}-{}",
+                argument_message_id_segment(argument),
+                to_message_id_segment(value.get_name())
+            );
             found.extend(value.get_help().map(|help| (id, help.to_string())));
         }
     }
@@ -172,7 +175,7 @@ fn format_usage_error(error: &clap::Error) -> String {
         }
     };
     if let Some(reason) = error.source() {
-        out += &translate!("cli-usage-reason-suffix", message = translate_reason(reason));
+        out += &translate!("cli-usage-reason-suffix", message = translate_invalid_value_reason(reason));
     }
     let choices = [ContextKind::ValidValue, ContextKind::ValidSubcommand].map(context).concat();
     if !choices.is_empty() {
@@ -194,7 +197,7 @@ fn format_usage_error(error: &clap::Error) -> String {
 
 /// Translates the reason that a value is invalid. This program's parsers translate their own errors, but `clap`
 /// parses numbers, and reports a range only as text.
-fn translate_reason(reason: &(dyn Error + 'static)) -> String {
+fn translate_invalid_value_reason(reason: &(dyn Error + 'static)) -> String {
     if let Some(kind) = reason.downcast_ref::<ParseIntError>().map(ParseIntError::kind) {
         let message = if *kind == IntErrorKind::Empty {
             text!("cli-usage-integer-is-empty")
@@ -230,7 +233,7 @@ pub(super) fn translate_command(mut command: Command, parent: &str, look_up: Hel
         command = command.after_help(after);
     }
     let command = command.mut_args(|mut argument| {
-        let key = argument_key(&argument);
+        let key = argument_message_id_segment(&argument);
         if let Some(help) = find(&format!(".arg-{key}"), argument.get_help()) {
             argument = argument.help(help);
         }
@@ -243,7 +246,7 @@ pub(super) fn translate_command(mut command: Command, parent: &str, look_up: Hel
 }
 
 /// Returns the name that the help shows for an argument: the long option, or else the value name.
-fn argument_key(argument: &Arg) -> String {
+fn argument_message_id_segment(argument: &Arg) -> String {
     let value_name = || Some(argument.get_value_names()?.first()?.as_str());
     to_message_id_segment(argument.get_long().or_else(value_name).unwrap_or(argument.get_id().as_str()))
 }

@@ -2,7 +2,7 @@
 
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column};
-use crate::progress::import_bars;
+use crate::progress::import_progress_callback;
 use fen_import::{MappingDraft, MappingPreview, preview_mapping};
 use std::fmt::Write as _;
 use std::io::{IsTerminal as _, Write as _};
@@ -13,16 +13,16 @@ use std::path::Path;
 pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, Failure> {
     let is_interactive = !json && std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
     let mut draft = MappingDraft::infer(file, display_path)?;
-    if is_interactive && draft.ledger_is_unknown() {
+    if is_interactive && draft.is_currency_unknown() {
         draft
             .set_currency(&prompt_for_line("Currency of the amounts (three-letter code, such as EUR)? ")?)?;
     }
     let text = draft.render_mapping();
-    let unknown = draft.ledger_is_unknown();
+    let unknown = draft.is_currency_unknown();
     // The interpretation of the rows does not depend on the currency.
     let readable = if unknown { text.replacen("\nnumber = 0 ", "\nnumber = 1 ", 1) } else { text.clone() };
     let MappingPreview { rows, warnings: preview_warnings, error } =
-        preview_mapping(file, &readable, &import_bars());
+        preview_mapping(file, &readable, &import_progress_callback());
     let error = error.map(|error| Failure::from(error).to_string());
     let currency =
         unknown.then(|| "the file does not specify a currency: set its number under [ledger]".to_owned());
@@ -36,7 +36,7 @@ pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, 
         eprint!("{}", format_preview(display_path, &rows, &warnings));
     }
     if is_interactive {
-        offer_to_save(display_path, &text)?;
+        offer_to_save_mapping(display_path, &text)?;
     }
     Ok(if warnings.is_empty() { Exit::Done } else { Exit::Rejected })
 }
@@ -77,7 +77,7 @@ fn prompt_for_line(question: &str) -> Result<String, Failure> {
 }
 
 /// Saves the mapping next to the file if the user confirms. Never overwrites an existing file.
-fn offer_to_save(file: &Path, text: &str) -> Result<(), Failure> {
+fn offer_to_save_mapping(file: &Path, text: &str) -> Result<(), Failure> {
     let path = file.with_extension("toml");
     let input = prompt_for_line(&format!("Save this mapping as {}? [y/N] ", path.display()))?;
     if !input.eq_ignore_ascii_case("y") && !input.eq_ignore_ascii_case("yes") {

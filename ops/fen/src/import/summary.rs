@@ -153,12 +153,12 @@ impl MappedImportSummary<'_> {
         for SkippedLine { line, text } in &self.outcome.skipped_lines {
             writeln!(out, "line {line} is not a data row and was skipped: {text}")?;
         }
-        self.write_breaks(out)?;
-        self.write_not_posted(out)?;
+        self.write_running_balance_mismatches(out)?;
+        self.write_unposted_rows(out)?;
         self.write_totals(out)
     }
 
-    fn write_breaks(&self, out: &mut String) -> std::fmt::Result {
+    fn write_running_balance_mismatches(&self, out: &mut String) -> std::fmt::Result {
         if self.outcome.breaks.is_empty() {
             return Ok(());
         }
@@ -193,7 +193,7 @@ impl MappedImportSummary<'_> {
         Ok(())
     }
 
-    fn write_not_posted(&self, out: &mut String) -> std::fmt::Result {
+    fn write_unposted_rows(&self, out: &mut String) -> std::fmt::Result {
         if self.outcome.posted.not_posted.is_empty() {
             return Ok(());
         }
@@ -229,7 +229,7 @@ impl MappedImportSummary<'_> {
             )?;
         }
         if self.outcome.records == ImportedKind::Accounts {
-            return self.write_end(out);
+            return self.write_summary_footer(out);
         }
         writeln!(
             out,
@@ -240,10 +240,10 @@ impl MappedImportSummary<'_> {
         if let Some(report) = &self.outcome.report {
             writeln!(out, "report: {}", report.display())?;
         }
-        self.write_end(out)
+        self.write_summary_footer(out)
     }
 
-    fn write_end(&self, out: &mut String) -> std::fmt::Result {
+    fn write_summary_footer(&self, out: &mut String) -> std::fmt::Result {
         match &self.outcome.digest {
             Some(digest) => writeln!(out, "digest {digest} ({:.1} s)", self.seconds),
             None => writeln!(out, "{:.1} s", self.seconds),
@@ -252,20 +252,20 @@ impl MappedImportSummary<'_> {
 }
 
 /// Prints the outcome of replaying an export.
-pub(super) fn print_replay(summary: &ImportSummary, json: bool) -> Result<Exit, Failure> {
+pub(super) fn print_export_replay_summary(summary: &ImportSummary, json: bool) -> Result<Exit, Failure> {
     let ImportSummary { accounts, transfers, loans, present, rejected, rejections } = summary;
     let output = if json {
         let object = json!({ "accounts": accounts, "transfers": transfers, "loan_events": loans,
             "present": present, "refused": rejected, "not_posted": rejections });
         format!("{object}\n")
     } else {
-        replay_text(summary)
+        format_export_replay_summary(summary)
     };
     crate::exit::print_stdout(&output)?;
     Ok(if *rejected == 0 { Exit::Done } else { Exit::Rejected })
 }
 
-fn replay_text(summary: &ImportSummary) -> String {
+fn format_export_replay_summary(summary: &ImportSummary) -> String {
     let totals = [
         (summary.accounts, "account", "accounts"),
         (summary.transfers, "record", "records"),
@@ -281,10 +281,10 @@ fn replay_text(summary: &ImportSummary) -> String {
 }
 
 /// Prints the outcome of a loan import.
-pub(super) fn print_loans(summary: &LoanImportSummary, json: bool) -> Result<Exit, Failure> {
+pub(super) fn print_loan_import_summary(summary: &LoanImportSummary, json: bool) -> Result<Exit, Failure> {
     let LoanImportSummary { loans, present, rejected, rejected_count } = summary;
     let output = if json {
-        let rejected: Vec<String> = rejected.iter().map(RejectedLoan::to_code).collect();
+        let rejected: Vec<String> = rejected.iter().map(RejectedLoan::to_machine_readable).collect();
         let object =
             json!({ "loans": loans, "present": present, "refused": rejected_count, "not_posted": rejected });
         format!("{object}\n")

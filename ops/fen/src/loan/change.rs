@@ -1,8 +1,10 @@
 //! `fen loan prepay`, `charge`, `waive`, `settle`, `reschedule` and `sell`: operations that change a loan's schedule or
 //! the amount owed.
 
-use super::operations::{LoanAmount, LoanEventOptions, fetch_loan, fetch_loan_ledger_code, send_event};
-use super::pricing::require_accepted;
+use super::operations::{
+    LoanAndAmountArguments, LoanEventOptions, fetch_loan, fetch_loan_currency_number, send_loan_event,
+};
+use super::pricing::require_accepted_status;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
@@ -27,7 +29,7 @@ use fen_workflows::input;
 Without --from the borrower's account pays. `fen loan repay 5 all` settles the loan. Exit codes: 0 repaid, 1 rejected.")]
 pub(crate) struct PrepayLoanArguments {
     #[command(flatten)]
-    sum: LoanAmount,
+    sum: LoanAndAmountArguments,
     /// The account that pays.
     #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     from: Option<u128>,
@@ -62,7 +64,7 @@ impl LoanChargeKind {
 `fen loan waive` forgives it. Exit codes: 0 charged, 1 rejected.")]
 pub(crate) struct ChargeLoanArguments {
     #[command(flatten)]
-    sum: LoanAmount,
+    sum: LoanAndAmountArguments,
     /// For what.
     #[arg(long, value_enum, default_value = "fee")]
     kind: LoanChargeKind,
@@ -96,7 +98,7 @@ enum WaivedKind {
 With access control, waiving interest or principal needs approval. Exit codes: 0 waived, 1 rejected.")]
 pub(crate) struct WaiveDebtArguments {
     #[command(flatten)]
-    sum: LoanAmount,
+    sum: LoanAndAmountArguments,
     /// The part of the debt to waive.
     #[arg(long, value_enum, default_value = "fee")]
     kind: WaivedKind,
@@ -113,7 +115,7 @@ pub(crate) struct WaiveDebtArguments {
 With access control, this needs approval. Exit codes: 0 settled, 1 rejected.")]
 pub(crate) struct SettleLoanArguments {
     #[command(flatten)]
-    sum: LoanAmount,
+    sum: LoanAndAmountArguments,
     /// The account that pays.
     #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     from: Option<u128>,
@@ -195,7 +197,7 @@ pub(crate) fn prepay_loan(arguments: &PrepayLoanArguments, json: bool) -> Result
 pub(crate) fn charge_loan(arguments: &ChargeLoanArguments, json: bool) -> Result<Exit, Failure> {
     let ChargeLoanArguments { sum, kind, due_on, event } = arguments;
     let kind = kind.to_charge_kind();
-    let action = |amount| input::charge_action(kind, amount, *due_on, event.on);
+    let action = |amount| input::build_charge_action(kind, amount, *due_on, event.on);
     sum.send(
         event,
         action,
@@ -243,12 +245,12 @@ fn print_reschedule_preview(
 ) -> Result<Exit, Failure> {
     let preview = connection.run_report(report_query::LoanPreview(request))?.pop().flatten();
     let preview = preview.ok_or_else(|| super::not_found(request.loan_id))?;
-    require_accepted(&preview.status)?;
+    require_accepted_status(&preview.status)?;
     let loan = preview.loan.ok_or_else(|| super::not_found(request.loan_id))?;
     if json {
         print_stdout(&to_json_line(&loan)?)?;
     } else {
-        let table = super::format_loan(&loan, fetch_loan_ledger_code(connection, &loan)?);
+        let table = super::format_loan(&loan, fetch_loan_currency_number(connection, &loan)?);
         print_stdout(&format!("{}\n{table}", text!("cli-loan-preview")))?;
     }
     Ok(Exit::Done)
@@ -274,7 +276,7 @@ pub(crate) fn reschedule_loan(arguments: &RescheduleLoanArguments, json: bool) -
     let action = LoanAction::Reschedule(change);
     let name = print::format_id(arguments.loan);
     let message = translate!("cli-loan-rescheduled-loan-fen-loan-lists-its-instalments", loan = name, name);
-    send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
+    send_loan_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
 }
 
 /// Runs `fen loan sell`.
@@ -284,7 +286,7 @@ pub(crate) fn sell_loan(arguments: &SellLoanArguments, json: bool) -> Result<Exi
     let action = match &arguments.price {
         Some(price) => {
             let price =
-                Amount::new(parse_amount(price, fetch_loan_ledger_code(connection.as_ref(), &loan)?)?);
+                Amount::new(parse_amount(price, fetch_loan_currency_number(connection.as_ref(), &loan)?)?);
             LoanAction::SellAt { owner, price }
         }
         None => LoanAction::Sell { owner },
@@ -294,5 +296,5 @@ pub(crate) fn sell_loan(arguments: &SellLoanArguments, json: bool) -> Result<Exi
         loan = print::format_id(arguments.loan),
         buyer = print::format_id(arguments.buyer)
     );
-    send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
+    send_loan_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
 }

@@ -6,8 +6,8 @@ use crate::exit::{Exit, Failure};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{
-    format_money, new_id, new_number_in_slot, next_step, parse_amount, print_outcome, require_account,
-    require_success,
+    format_money, new_id, new_short_id_in_account_slot, next_step, parse_amount, print_outcome,
+    require_account, require_success,
 };
 use crate::print;
 use clap::Args;
@@ -100,7 +100,7 @@ pub(crate) struct WriteOffLoanArguments {
 Without --from the borrower's account pays. Exit codes: 0 booked, 1 rejected.")]
 pub(crate) struct LoanRecoveryArguments {
     #[command(flatten)]
-    sum: LoanAmount,
+    sum: LoanAndAmountArguments,
     /// The account that pays.
     #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     from: Option<u128>,
@@ -128,7 +128,7 @@ pub(crate) struct LoanRefundArguments {
 
 /// A loan, and an amount paid or charged on it.
 #[derive(Args, Debug)]
-pub(super) struct LoanAmount {
+pub(super) struct LoanAndAmountArguments {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
     loan: u128,
@@ -137,7 +137,7 @@ pub(super) struct LoanAmount {
     amount: String,
 }
 
-impl LoanAmount {
+impl LoanAndAmountArguments {
     /// Sends a loan event that `action` builds from this amount. `message` builds the confirmation message from
     /// the amount and the loan id.
     pub(super) fn send(
@@ -149,10 +149,10 @@ impl LoanAmount {
     ) -> Result<Exit, Failure> {
         let connection = options.open()?;
         let ledger =
-            fetch_loan_ledger_code(connection.as_ref(), &fetch_loan(connection.as_ref(), self.loan)?)?;
+            fetch_loan_currency_number(connection.as_ref(), &fetch_loan(connection.as_ref(), self.loan)?)?;
         let minor = parse_amount(&self.amount, ledger)?;
         let message = message(&format_money(ledger, minor), &print::format_id(self.loan));
-        send_event(connection.as_ref(), (self.loan, options), action(Amount::new(minor)), &message, json)
+        send_loan_event(connection.as_ref(), (self.loan, options), action(Amount::new(minor)), &message, json)
     }
 }
 
@@ -182,7 +182,7 @@ pub(super) fn fetch_loan(connection: &dyn Connection, loan: u128) -> Result<Loan
 }
 
 /// Returns a loan's currency, taken from its account.
-pub(super) fn fetch_loan_ledger_code(
+pub(super) fn fetch_loan_currency_number(
     connection: &dyn Connection,
     loan: &LoanResponse,
 ) -> Result<u32, Failure> {
@@ -218,14 +218,14 @@ pub(crate) fn disburse_loan(arguments: &DisburseLoanArguments, json: bool) -> Re
     let minor = parse_amount(&arguments.amount, ledger)?;
     let loan = match arguments.loan {
         Some(loan) => loan,
-        None => new_number_in_slot(arguments.account, |loan| Ok(connection.loan(loan)?.is_some()))?,
+        None => new_short_id_in_account_slot(arguments.account, |loan| Ok(connection.loan(loan)?.is_some()))?,
     };
     let event = arguments.event.id.unwrap_or_else(new_id);
     let rate = input::parse_interest_rate(arguments.annual_rate.as_deref(), arguments.daily_rate.as_deref())?;
     let action =
         input::disbursement_action(arguments.product, arguments.account, minor, rate, arguments.periods);
     let outcome = require_success(submit_loan_event(connection, event, loan, arguments.event.on, action)?)?;
-    let price = super::format_price(&fetch_loan(connection, loan)?).unwrap_or_default();
+    let price = super::format_rate_and_annual_cost(&fetch_loan(connection, loan)?).unwrap_or_default();
     let name = print::format_id(loan);
     let message = translate!(
         "cli-loan-disbursed-to-loan-event",
@@ -250,7 +250,7 @@ pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<E
     let connection = arguments.event.books.open()?;
     let connection = connection.as_ref();
     let before = fetch_loan(connection, arguments.loan)?;
-    let ledger = fetch_loan_ledger_code(connection, &before)?;
+    let ledger = fetch_loan_currency_number(connection, &before)?;
     let sum = match arguments.amount.as_str() {
         "due" => RepaymentAmount::Due,
         "all" => RepaymentAmount::All,
@@ -314,7 +314,7 @@ pub(crate) fn write_off(arguments: &WriteOffLoanArguments, json: bool) -> Result
     let connection = arguments.event.books.open()?;
     let connection = connection.as_ref();
     let before = fetch_loan(connection, arguments.loan)?;
-    let ledger = fetch_loan_ledger_code(connection, &before)?;
+    let ledger = fetch_loan_currency_number(connection, &before)?;
     let event = arguments.event.id.unwrap_or_else(new_id);
     let outcome =
         submit_loan_event(connection, event, arguments.loan, arguments.event.on, LoanAction::WriteOff)?;
@@ -348,7 +348,7 @@ pub(crate) fn record_loan_recovery(arguments: &LoanRecoveryArguments, json: bool
 pub(crate) fn refund_loan_overpayment(arguments: &LoanRefundArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.books.open()?;
     let loan = fetch_loan(connection.as_ref(), arguments.loan)?;
-    let ledger = fetch_loan_ledger_code(connection.as_ref(), &loan)?;
+    let ledger = fetch_loan_currency_number(connection.as_ref(), &loan)?;
     let minor = match &arguments.amount {
         Some(text) => parse_amount(text, ledger)?,
         None => loan.overpaid.0.unsigned_abs(),
@@ -364,11 +364,11 @@ pub(crate) fn refund_loan_overpayment(arguments: &LoanRefundArguments, json: boo
         account_id = loan.account_id
     );
     let action = LoanAction::Refund { account_id: input::payer_account_id(None), amount: Amount::new(minor) };
-    send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
+    send_loan_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
 }
 
 /// Sends a loan event and prints a confirmation.
-pub(super) fn send_event(
+pub(super) fn send_loan_event(
     connection: &dyn Connection,
     (loan, options): (u128, &LoanEventOptions),
     action: LoanAction,

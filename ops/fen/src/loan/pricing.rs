@@ -1,6 +1,6 @@
 //! `fen loan quote` and `fen loan reprice`: the amount that settles a loan, and new rates for a whole product.
 
-use super::operations::{fetch_loan, fetch_loan_ledger_code};
+use super::operations::{fetch_loan, fetch_loan_currency_number};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{parse_day, parse_id_or_iban};
@@ -61,7 +61,7 @@ pub(crate) struct RepriceLoanArguments {
 }
 
 /// Fails unless a query's status is that of an accepted event.
-pub(super) fn require_accepted(status: &str) -> Result<(), Failure> {
+pub(super) fn require_accepted_status(status: &str) -> Result<(), Failure> {
     require_success(CommandOutcome { status: status.to_owned(), result: serde_json::Value::Null }).map(|_| ())
 }
 
@@ -69,11 +69,11 @@ pub(super) fn require_accepted(status: &str) -> Result<(), Failure> {
 pub(crate) fn show_payoff_quote(arguments: &PayoffQuoteArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let connection = connection.as_ref();
-    let ledger = fetch_loan_ledger_code(connection, &fetch_loan(connection, arguments.loan)?)?;
+    let ledger = fetch_loan_currency_number(connection, &fetch_loan(connection, arguments.loan)?)?;
     let request = PayoffQuoteRequest { loan_id: arguments.loan, on: arguments.on };
     let quote = connection.run_report(report_query::LoanQuote(request))?.pop().flatten();
     let quote = quote.ok_or_else(|| super::not_found(arguments.loan))?;
-    require_accepted(&quote.status)?;
+    require_accepted_status(&quote.status)?;
     if json {
         print_stdout(&to_json_line(&quote)?)?;
         return Ok(Exit::Done);

@@ -1,8 +1,8 @@
 //! `fen collateral`: the register of collateral, its pledges, and how cover lowers provisions.
 
 use super::common::{
-    AccountArguments, LoanArguments, account_security, change_security, format_amount, parse_percent,
-    pledge_table, send, show_security,
+    AccountArguments, LoanArguments, change_loan_security, fetch_account_loan_security, format_amount,
+    parse_percent, pledge_table, send, show_loan_security,
 };
 use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
@@ -43,7 +43,7 @@ enum CollateralCommand {
   fen collateral pledge 400 7 5000.00 --data ./books")]
     Pledge {
         #[command(flatten)]
-        target: ItemArguments,
+        target: CollateralItemArguments,
         /// The amount pledged, such as 5000.00.
         #[arg(value_name = "AMOUNT")]
         amount: String,
@@ -51,11 +51,11 @@ enum CollateralCommand {
     /// End a pledge.
     #[command(after_help = "Example:
   fen collateral release 400 7 --data ./books")]
-    Release(ItemArguments),
+    Release(CollateralItemArguments),
     /// Set the percentage of each kind of cover that a product deducts before provisioning.
     #[command(after_help = "Example:
   fen collateral policy 120 --guarantee 100 --collateral 50 --data ./books")]
-    Policy(CoverPolicyArguments),
+    Policy(CollateralCoverPolicyArguments),
     /// Show the security of a loan.
     #[command(after_help = "Example:
   fen collateral show 400 --data ./books")]
@@ -82,7 +82,7 @@ struct CollateralValuationArguments {
 }
 
 #[derive(Args, Debug)]
-struct ItemArguments {
+struct CollateralItemArguments {
     #[command(flatten)]
     secured: LoanArguments,
     /// The item's id.
@@ -93,7 +93,7 @@ struct ItemArguments {
     owner: Option<u128>,
 }
 
-impl ItemArguments {
+impl CollateralItemArguments {
     /// Returns the loan, the owner's account and the item.
     fn loan_owner_and_item_ids(&self, loan: &LoanSecurityResponse) -> (u128, AccountId, u128) {
         (self.secured.loan, AccountId::new(self.owner.unwrap_or(loan.account_id.0)), self.item)
@@ -101,7 +101,7 @@ impl ItemArguments {
 }
 
 #[derive(Args, Debug)]
-struct CoverPolicyArguments {
+struct CollateralCoverPolicyArguments {
     /// The loan product.
     #[arg(value_name = "PRODUCT", value_parser = parse_id_or_iban)]
     product: u128,
@@ -132,17 +132,17 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 let amount = Amount::new(parse_amount(text, loan.ledger)?);
                 Ok(MicrofinanceAction::PledgeCollateral { loan_id, owner, collateral_id, amount })
             };
-            change_security(&target.secured, &action, json)
+            change_loan_security(&target.secured, &action, json)
         }
         CollateralCommand::Release(target) => {
             let action = |loan: &LoanSecurityResponse| {
                 let (loan_id, owner, collateral_id) = target.loan_owner_and_item_ids(loan);
                 Ok(MicrofinanceAction::ReleaseCollateral { loan_id, owner, collateral_id })
             };
-            change_security(&target.secured, &action, json)
+            change_loan_security(&target.secured, &action, json)
         }
         CollateralCommand::Policy(options) => {
-            let CoverPolicyArguments { product, guarantee, collateral, group, .. } = *options;
+            let CollateralCoverPolicyArguments { product, guarantee, collateral, group, .. } = *options;
             let policy = ProvisionCoverPolicy { guarantee, collateral, group };
             let action = MicrofinanceAction::SetCoverPolicy { product_id: product, policy };
             let outcome = send(options.books.open()?.as_ref(), 0, action)?;
@@ -153,7 +153,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 json,
             )
         }
-        CollateralCommand::Show(target) => show_security(target, json),
+        CollateralCommand::Show(target) => show_loan_security(target, json),
         CollateralCommand::List(target) => list_collateral(target, json),
     }
 }
@@ -164,7 +164,7 @@ fn set_collateral_value(options: &CollateralValuationArguments, json: bool) -> R
     let value = Amount::new(parse_amount(&options.amount, ledger)?);
     let action = MicrofinanceAction::PutCollateral { collateral_id: options.item, kind: options.kind, value };
     let outcome = send(connection.as_ref(), owner, action)?;
-    let items = account_security(connection.as_ref(), owner)?.collateral;
+    let items = fetch_account_loan_security(connection.as_ref(), owner)?.collateral;
     let item = items.iter().find(|item| item.collateral_id.0 == options.item);
     print_outcome(
         &outcome,
@@ -175,7 +175,7 @@ fn set_collateral_value(options: &CollateralValuationArguments, json: bool) -> R
 }
 
 fn list_collateral(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
-    let security = account_security(target.books.open()?.as_ref(), target.account)?;
+    let security = fetch_account_loan_security(target.books.open()?.as_ref(), target.account)?;
     let text = if json {
         to_json_line(&security.collateral)?
     } else if security.collateral.is_empty() {

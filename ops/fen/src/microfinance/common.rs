@@ -52,7 +52,7 @@ pub(super) fn unknown_loan(loan: u128) -> Failure {
 }
 
 /// Looks up the borrower, the currency and the security of a loan of either kind.
-pub(super) fn loan_security(
+pub(super) fn fetch_loan_security(
     connection: &dyn Connection,
     loan: u128,
 ) -> Result<LoanSecurityResponse, Failure> {
@@ -60,7 +60,7 @@ pub(super) fn loan_security(
     found.ok_or_else(|| unknown_loan(loan))
 }
 
-pub(super) fn account_security(
+pub(super) fn fetch_account_loan_security(
     connection: &dyn Connection,
     id: u128,
 ) -> Result<AccountSecurityResponse, Failure> {
@@ -91,27 +91,27 @@ pub(super) fn send(
 }
 
 /// Sends an operation on a loan's security, and prints the resulting security.
-pub(super) fn change_security(
+pub(super) fn change_loan_security(
     arguments: &LoanArguments,
     action: &dyn Fn(&LoanSecurityResponse) -> Result<MicrofinanceAction, Failure>,
     json: bool,
 ) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
-    let before = loan_security(connection.as_ref(), arguments.loan)?;
+    let before = fetch_loan_security(connection.as_ref(), arguments.loan)?;
     let action = action(&before)?;
     let ids: Vec<(&str, u128)> = action.payment_id().map(|id| ("id", id)).into_iter().collect();
     let outcome = send(connection.as_ref(), before.account_id.0, action)?;
-    let after = loan_security(connection.as_ref(), arguments.loan)?;
-    print_outcome(&outcome, &ids, describe_security(&after).trim_end(), json)
+    let after = fetch_loan_security(connection.as_ref(), arguments.loan)?;
+    print_outcome(&outcome, &ids, describe_loan_security(&after).trim_end(), json)
 }
 
-pub(super) fn show_security(arguments: &LoanArguments, json: bool) -> Result<Exit, Failure> {
-    let security = loan_security(arguments.books.open()?.as_ref(), arguments.loan)?;
-    print_stdout(&if json { to_json_line(&security)? } else { describe_security(&security) })?;
+pub(super) fn show_loan_security(arguments: &LoanArguments, json: bool) -> Result<Exit, Failure> {
+    let security = fetch_loan_security(arguments.books.open()?.as_ref(), arguments.loan)?;
+    print_stdout(&if json { to_json_line(&security)? } else { describe_loan_security(&security) })?;
     Ok(Exit::Done)
 }
 
-fn describe_security(security: &LoanSecurityResponse) -> String {
+fn describe_loan_security(security: &LoanSecurityResponse) -> String {
     let ledger = security.ledger;
     let mut text = translate_line!(
         "cli-microfinance-security",

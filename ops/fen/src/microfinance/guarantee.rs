@@ -1,7 +1,8 @@
 //! `fen guarantee`: guarantors and joint-liability groups.
 
 use super::common::{
-    AccountArguments, LoanArguments, account_security, change_security, guarantee_table, send, show_security,
+    AccountArguments, LoanArguments, change_loan_security, fetch_account_loan_security, guarantee_table,
+    send, show_loan_security,
 };
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::parse_id_or_iban;
@@ -107,7 +108,7 @@ impl GuarantorArguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let change = |target: &LoanArguments, action: MicrofinanceAction| {
-        change_security(target, &|_| Ok(action.clone()), json)
+        change_loan_security(target, &|_| Ok(action.clone()), json)
     };
     match &arguments.action {
         GuaranteeCommand::Add { target, amount: text } => {
@@ -116,7 +117,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 let amount = Amount::new(parse_amount(text, loan.ledger)?);
                 Ok(MicrofinanceAction::AddGuarantee { loan_id, guarantor, amount })
             };
-            change_security(&target.secured, &action, json)
+            change_loan_security(&target.secured, &action, json)
         }
         GuaranteeCommand::Call { target, id } => {
             let (id, (loan_id, guarantor)) = (id.unwrap_or_else(new_id), target.loan_and_guarantor_ids());
@@ -126,7 +127,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let (loan_id, guarantor) = target.loan_and_guarantor_ids();
             change(&target.secured, MicrofinanceAction::ReleaseGuarantee { loan_id, guarantor })
         }
-        GuaranteeCommand::SetGroup { leader, members } => set_group(leader, members, json),
+        GuaranteeCommand::SetGroup { leader, members } => set_guarantee_group(leader, members, json),
         GuaranteeCommand::AddGroup(target) => {
             change(target, MicrofinanceAction::SecureByGroup { loan_id: target.loan })
         }
@@ -134,12 +135,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             target,
             MicrofinanceAction::CallGroup { id: id.unwrap_or_else(new_id), loan_id: target.loan },
         ),
-        GuaranteeCommand::Show(target) => show_security(target, json),
+        GuaranteeCommand::Show(target) => show_loan_security(target, json),
         GuaranteeCommand::List(target) => list_guarantees(target, json),
     }
 }
 
-fn set_group(leader: &AccountArguments, members: &[u128], json: bool) -> Result<Exit, Failure> {
+fn set_guarantee_group(leader: &AccountArguments, members: &[u128], json: bool) -> Result<Exit, Failure> {
     if members.len() >= GROUP_MEMBERS_MAX {
         return Err(Failure::usage(translate!(
             "cli-microfinance-group-too-large",
@@ -152,12 +153,12 @@ fn set_group(leader: &AccountArguments, members: &[u128], json: bool) -> Result<
     print_outcome(
         &outcome,
         &[],
-        &describe_group(&account_security(connection.as_ref(), leader.account)?),
+        &describe_guarantee_group(&fetch_account_loan_security(connection.as_ref(), leader.account)?),
         json,
     )
 }
 
-fn describe_group(security: &AccountSecurityResponse) -> String {
+fn describe_guarantee_group(security: &AccountSecurityResponse) -> String {
     let account = print::format_id(security.account_id.0);
     if security.group_members.is_empty() {
         return translate!("cli-microfinance-no-group", account);
@@ -168,11 +169,11 @@ fn describe_group(security: &AccountSecurityResponse) -> String {
 }
 
 fn list_guarantees(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
-    let security = account_security(target.books.open()?.as_ref(), target.account)?;
+    let security = fetch_account_loan_security(target.books.open()?.as_ref(), target.account)?;
     let text = if json {
         to_json_line(&json!({"guarantees": security.guarantees, "group_members": security.group_members}))?
     } else {
-        describe_group(&security) + "\n" + &guarantee_table(security.ledger, &security.guarantees)
+        describe_guarantee_group(&security) + "\n" + &guarantee_table(security.ledger, &security.guarantees)
     };
     print_stdout(&text)?;
     Ok(Exit::Done)

@@ -5,7 +5,9 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
-use crate::order::{new_id, new_number_in_slot, parse_amount, print_outcome, require_account, to_json_line};
+use crate::order::{
+    new_id, new_short_id_in_account_slot, parse_amount, print_outcome, require_account, to_json_line,
+};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{MicrofinanceAction, TakingsTerms};
@@ -165,10 +167,10 @@ fn disburse_takings_loan(options: &DisburseTakingsLoanArguments, json: bool) -> 
         year_days: options.year_days,
         sale_code: options.sale_code.unwrap_or(0),
     };
-    let terms = options.minimum_divisor.map_or(terms, |divisor| terms.with_minimum_divisor(divisor));
+    let terms = options.minimum_divisor.map_or(terms, |divisor| terms.with_minimum_payment_divisor(divisor));
     let loan_id = match options.id {
         Some(id) => id,
-        None => new_number_in_slot(options.account, |id| {
+        None => new_short_id_in_account_slot(options.account, |id| {
             Ok(connection.run_report(report_query::LoanSecurity(vec![id]))?.pop().flatten().is_some())
         })?,
     };

@@ -2,14 +2,14 @@
 
 use crate::encoding::{describe_table_error, with_encoding_remedy};
 use crate::exit::Failure;
-use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
+use crate::lines::{LINE_SIZE_MAX, ReadLineOutcome, next_line};
 use fen_credit::{FeatureInput, FeatureKind, FeatureReader, FeatureSchema, FeatureValues, Points};
 use fen_json::{Json, parse};
 use fen_tabular::{
     EncodingError, SeparatorDetector, Separators, TableConfig, TableError, TableReader, TextEncoding,
     TextReader, canonical_name, same_name,
 };
-use fen_workflows::credit::case::{LineErrors, feature_input};
+use fen_workflows::credit::case::{ApplicationLineErrors, feature_input};
 use serde::Serialize;
 use std::fmt::Display;
 use std::fs::File;
@@ -19,23 +19,23 @@ use std::path::Path;
 /// The JSON output for a line that cannot be parsed.
 #[derive(Serialize)]
 pub(crate) struct ErrorJson<'a> {
-    pub(crate) error: &'a LineErrors,
+    pub(crate) error: &'a ApplicationLineErrors,
 }
 
 /// A row of features, with its expected score if a column provides one.
 pub(super) struct FeatureRow {
     pub(super) line: u64,
-    pub(super) features: Result<FeatureValues, LineErrors>,
+    pub(super) features: Result<FeatureValues, ApplicationLineErrors>,
     pub(super) expected: Option<Points>,
 }
 
 /// The columns that are not features.
-pub(super) struct ExtraColumns<'a> {
+pub(super) struct NonFeatureColumns<'a> {
     pub(super) ignored: &'a [String],
     pub(super) expected: Option<&'a str>,
 }
 
-impl ExtraColumns<'_> {
+impl NonFeatureColumns<'_> {
     fn contains(&self, name: &str) -> bool {
         let is_expected = self.expected.is_some_and(|expected| same_name(expected, name));
         is_expected || self.ignored.iter().any(|ignored| same_name(ignored, name))
@@ -44,8 +44,8 @@ impl ExtraColumns<'_> {
 
 /// A reader for the rows of a file.
 pub(super) enum FeatureRowReader<'s> {
-    Lines(Box<LineSource<'s>>),
-    Table(Box<TableSource<'s>>),
+    Lines(Box<JsonLinesFeatureReader<'s>>),
+    Table(Box<CsvFeatureReader<'s>>),
 }
 
 impl<'s> FeatureRowReader<'s> {
@@ -54,7 +54,7 @@ impl<'s> FeatureRowReader<'s> {
         path: &Path,
         encoding: Option<TextEncoding>,
         schema: &'s FeatureSchema,
-        extra_columns: ExtraColumns<'s>,
+        extra_columns: NonFeatureColumns<'s>,
     ) -> Result<Self, Failure> {
         let read_failure = |error| read_error(path.display(), &error);
         let mut input = BufReader::new(TextReader::new(File::open(path).map_err(read_failure)?, encoding));
@@ -62,7 +62,7 @@ impl<'s> FeatureRowReader<'s> {
         let first = start.iter().find(|byte| !byte.is_ascii_whitespace());
         let reader = FeatureReader::new(schema);
         if first == Some(&b'{') {
-            let lines = LineSource { input, reader, extra_columns, line: 0, buffer: Vec::new() };
+            let lines = JsonLinesFeatureReader { input, reader, extra_columns, line: 0, buffer: Vec::new() };
             return Ok(Self::Lines(Box::new(lines)));
         }
         let rejected = |message: String| Failure::rejected(format!("{}: {message}", path.display()));
@@ -85,7 +85,7 @@ impl<'s> FeatureRowReader<'s> {
         // `input` is already decoded, but the sample is read from the file again.
         let separators = detect_number_separators(path, &TableConfig { encoding, ..form }, schema, &columns)
             .map_err(|error| rejected(error.to_string()))?;
-        Ok(Self::Table(Box::new(TableSource { table, reader, columns, expected, separators })))
+        Ok(Self::Table(Box::new(CsvFeatureReader { table, reader, columns, expected, separators })))
     }
 
     /// Returns the next row, or `None` at the end.
@@ -113,12 +113,12 @@ enum FeatureTableError {
     #[error(
         "{} columns required by the model are missing (their cells may be empty): {}",
         names.len(),
-        first_names(names)
+        join_first_ten_names(names)
     )]
     MissingColumns { names: Vec<String> },
     #[error(
         "the model has no feature named {}; use --ignore '{}' to skip it",
-        first_names(names),
+        join_first_ten_names(names),
         names.join(",")
     )]
     UnknownColumns { names: Vec<String> },
@@ -127,7 +127,7 @@ enum FeatureTableError {
 }
 
 /// Lists up to ten names.
-fn first_names(names: &[String]) -> String {
+fn join_first_ten_names(names: &[String]) -> String {
     names[..names.len().min(10)].join(", ")
 }
 
@@ -135,7 +135,7 @@ fn first_names(names: &[String]) -> String {
 fn map_columns_to_features(
     header: &[String],
     schema: &FeatureSchema,
-    extra_columns: &ExtraColumns,
+    extra_columns: &NonFeatureColumns,
 ) -> Result<Vec<(usize, usize)>, FeatureTableError> {
     let find_canonical = |name: &str| {
         let canonical = canonical_name(name);
@@ -170,15 +170,15 @@ fn map_columns_to_features(
 }
 
 /// A reader for JSON objects, one per line.
-pub(super) struct LineSource<'s> {
+pub(super) struct JsonLinesFeatureReader<'s> {
     input: BufReader<TextReader<File>>,
     reader: FeatureReader<'s>,
-    extra_columns: ExtraColumns<'s>,
+    extra_columns: NonFeatureColumns<'s>,
     line: u64,
     buffer: Vec<u8>,
 }
 
-impl LineSource<'_> {
+impl JsonLinesFeatureReader<'_> {
     fn next(&mut self) -> Result<Option<FeatureRow>, Failure> {
         loop {
             self.line += 1;
@@ -186,20 +186,20 @@ impl LineSource<'_> {
             let read = read.map_err(|error| read_error("the features", &error))?;
             let line = self.line;
             let (features, expected) = match read {
-                LineRead::End => return Ok(None),
-                LineRead::TooLong => {
+                ReadLineOutcome::End => return Ok(None),
+                ReadLineOutcome::TooLong => {
                     let message = format!("the line is longer than {LINE_SIZE_MAX} bytes");
-                    (Err(LineErrors::new(line, "", message)), None)
+                    (Err(ApplicationLineErrors::new(line, "", message)), None)
                 }
-                LineRead::Read if self.buffer.trim_ascii().is_empty() => continue,
-                LineRead::Read => self.parse_json_line(),
+                ReadLineOutcome::Read if self.buffer.trim_ascii().is_empty() => continue,
+                ReadLineOutcome::Read => self.parse_json_line(),
             };
             return Ok(Some(FeatureRow { line, features, expected }));
         }
     }
 
-    fn parse_json_line(&mut self) -> (Result<FeatureValues, LineErrors>, Option<Points>) {
-        let line_error = |message: String| (Err(LineErrors::new(self.line, "", message)), None);
+    fn parse_json_line(&mut self) -> (Result<FeatureValues, ApplicationLineErrors>, Option<Points>) {
+        let line_error = |message: String| (Err(ApplicationLineErrors::new(self.line, "", message)), None);
         let text = match std::str::from_utf8(&self.buffer) {
             Ok(text) => text,
             Err(error) => return line_error(format!("invalid UTF-8 after byte {}", error.valid_up_to())),
@@ -221,14 +221,16 @@ impl LineSource<'_> {
             }
         }
         (
-            self.reader.finish().map_err(|errors| LineErrors::from_invalid_features(self.line, &errors)),
+            self.reader
+                .finish()
+                .map_err(|errors| ApplicationLineErrors::from_invalid_features(self.line, &errors)),
             expected,
         )
     }
 }
 
 /// A reader for CSV rows.
-pub(super) struct TableSource<'s> {
+pub(super) struct CsvFeatureReader<'s> {
     table: TableReader<BufReader<TextReader<File>>>,
     reader: FeatureReader<'s>,
     /// Pairs of column index and feature index.
@@ -239,7 +241,7 @@ pub(super) struct TableSource<'s> {
 }
 
 /// Number of rows sampled to detect the number separators.
-const SAMPLE_ROWS: usize = 1_024;
+const SEPARATOR_DETECTION_ROWS: usize = 1_024;
 
 /// Detects the separators used by a file's numbers. Defaults to a decimal point.
 fn detect_number_separators(
@@ -257,7 +259,7 @@ fn detect_number_separators(
     let is_number =
         |feature_index: &usize| !matches!(schema.features()[*feature_index].kind, FeatureKind::OneOf(_));
     let mut seen = SeparatorDetector::default();
-    for _ahead in 0..SAMPLE_ROWS {
+    for _ahead in 0..SEPARATOR_DETECTION_ROWS {
         let Ok(Some(row)) = table.next_row() else { break };
         let numbers = columns.iter().filter(|(_, feature_index)| is_number(feature_index));
         numbers.for_each(|(column, _)| seen.observe(row.cell(*column)));
@@ -272,7 +274,7 @@ fn detect_number_separators(
 /// Common placeholders for a missing number.
 const MISSING_NUMBER_PLACEHOLDERS: [&str; 6] = ["", "NaN", "nan", "NA", "null", "NULL"];
 
-impl TableSource<'_> {
+impl CsvFeatureReader<'_> {
     fn next(&mut self) -> Option<FeatureRow> {
         let row = match self.table.next_row() {
             Ok(row) => row?,
@@ -304,8 +306,10 @@ impl TableSource<'_> {
             Points::parse(&self.separators.normalize_number(text).unwrap_or(text.to_owned()))
         });
         let line = row.line();
-        let features =
-            self.reader.finish().map_err(|errors| LineErrors::from_invalid_features(line, &errors));
+        let features = self
+            .reader
+            .finish()
+            .map_err(|errors| ApplicationLineErrors::from_invalid_features(line, &errors));
         Some(FeatureRow { line, features, expected })
     }
 }
@@ -315,7 +319,7 @@ fn error_row(error: &TableError) -> FeatureRow {
     let message = if is_encoding { with_encoding_remedy(error.message()) } else { error.message() };
     FeatureRow {
         line: error.line(),
-        features: Err(LineErrors::new(error.line(), "", message)),
+        features: Err(ApplicationLineErrors::new(error.line(), "", message)),
         expected: None,
     }
 }

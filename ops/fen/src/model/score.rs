@@ -1,12 +1,12 @@
 //! `fen model score`: scores each row of a file with a model.
 
-use super::features::{ErrorJson, ExtraColumns, FeatureRow, FeatureRowReader};
+use super::features::{ErrorJson, FeatureRow, FeatureRowReader, NonFeatureColumns};
 use crate::encoding::parse_encoding;
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_credit::{Contribution, FeatureSchema, FeatureValues, FileError, Scorer, ScorerScratch};
 use fen_tabular::TextEncoding;
-use fen_workflows::credit::case::LineErrors;
+use fen_workflows::credit::case::ApplicationLineErrors;
 use serde::Serialize;
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -104,7 +104,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         .map_err(|error| schema_failure(error.to_string()))?;
     let scorer = Scorer::new(model, &schema)
         .ok_or_else(|| schema_failure("the model's features do not match the schema".to_owned()))?;
-    let extra_columns = ExtraColumns { ignored: &arguments.ignore, expected: arguments.expected.as_deref() };
+    let extra_columns =
+        NonFeatureColumns { ignored: &arguments.ignore, expected: arguments.expected.as_deref() };
     let mut source = FeatureRowReader::open(&arguments.features, arguments.encoding, &schema, extra_columns)?;
     let (mut tally, mut scratch) = (ScoringTotals::default(), ScorerScratch::default());
     let mut out = std::io::BufWriter::new(fen_export::lock_stdout());
@@ -138,7 +139,7 @@ fn score_row<'a>(
     arguments: &Arguments,
     scratch: &mut ScorerScratch,
     tally: &mut ScoringTotals,
-) -> Result<ScoreJson<'a>, &'a LineErrors> {
+) -> Result<ScoreJson<'a>, &'a ApplicationLineErrors> {
     let features = row.features.as_ref().inspect_err(|_| tally.rejected += 1)?;
     let score = scorer.score(features, scratch);
     let is_expected = row.expected.is_some_and(|expected| expected.abs_diff(score) <= SCORE_TOLERANCE);

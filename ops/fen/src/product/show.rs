@@ -79,7 +79,7 @@ fn render_product_toml(product: &Product) -> String {
 
 /// Writes a term's amounts in major units, which is the form that cannot be misread.
 fn add_decimal_points(term: &mut ProductTerm, decimals: u8) {
-    for path in super::PRODUCT_AMOUNT_PATHS {
+    for path in super::PRODUCT_AMOUNT_FIELD_PATHS {
         let mut names = path.split('.');
         let is_this_term = names.next() == Some(term.name);
         let value = term.value.as_mut().filter(|_| is_this_term);

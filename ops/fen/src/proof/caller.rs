@@ -4,14 +4,14 @@ use super::fields::{decode_transfer, digest_json, transfer_json};
 use super::stored::StoredDigest;
 use crate::exit::Failure;
 use crate::print::{self, Column, render_table};
-use crate::statement::{format_requester, transfer_name};
+use crate::statement::{format_requester, format_transfer_id};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use fen_book::callers::caller_in;
 use fen_book::loan::codes::EVENT_CODE;
 use fen_book::non_money::last_in;
 use fen_json::loans::LOAN_OPS;
-use fen_json::report::feed::write_non_money;
+use fen_json::report::feed::write_non_monetary_record;
 use fen_ledger::{Transfer, TransferFlags, TransferId, loan_posting};
 use fen_proof::{Digest, Excerpt, RECORD_BYTES, TreeHash};
 use serde_json::{Value, json};
@@ -52,7 +52,7 @@ fn loan_event_name(posting: &Transfer) -> Option<&'static str> {
 }
 
 /// Builds the proof file from the ledger's records.
-pub(super) fn build_excerpt_proof(
+pub(super) fn build_history_excerpt_proof(
     first: u64,
     records: &[Transfer],
     path: Vec<TreeHash>,
@@ -66,7 +66,7 @@ pub(super) fn build_excerpt_proof(
 }
 
 /// Returns the error for a transfer with no caller recorded near it.
-pub(super) fn no_caller_recorded(name: &str) -> Failure {
+pub(super) fn no_caller_recorded_failure(name: &str) -> Failure {
     Failure::rejected(format!("the history records no caller for {name}")).with_help(
         "prove it without --who; callers are recorded since the second release, and only if they \
          have a name",
@@ -74,7 +74,7 @@ pub(super) fn no_caller_recorded(name: &str) -> Failure {
 }
 
 /// The contents of an excerpt.
-pub(super) struct ExcerptReport {
+pub(super) struct HistoryExcerptReport {
     /// The caller as recorded in history, or `None` if the records contain no name.
     requested_by: Option<String>,
     /// The requested transfers: the last record, and the earlier postings of the same loan event.
@@ -86,14 +86,14 @@ pub(super) struct ExcerptReport {
     digest: Digest,
 }
 
-impl ExcerptReport {
+impl HistoryExcerptReport {
     pub(super) fn from_excerpt(excerpt: &Excerpt, digest: Digest) -> Self {
         let records: Vec<Transfer> = excerpt.records.iter().map(decode_transfer).collect();
         let requested_by = caller_in(records.iter().rev().copied());
         let last = records.last().copied().unwrap_or_default();
         let order = last_in(&records).filter(|_| !last.is_transfer()).map(|order| {
             let mut text = String::new();
-            write_non_money(&mut text, &order);
+            write_non_monetary_record(&mut text, &order);
             serde_json::from_str(&text).unwrap_or(Value::Null)
         });
         // The postings of one event are linked, up to the last one.
@@ -167,7 +167,7 @@ impl ExcerptReport {
         };
         let row = |transfer: &Transfer| {
             vec![
-                transfer_name(transfer.id),
+                format_transfer_id(transfer.id),
                 print::account_name(transfer.debit_account_id).replace('_', " "),
                 print::account_name(transfer.credit_account_id).replace('_', " "),
                 print::unsigned_money(transfer.ledger.get(), transfer.amount.get()),

@@ -1,6 +1,6 @@
 //! `fen proof check`: verifies a file using only a public key, and reports what it proves.
 
-use super::caller::ExcerptReport;
+use super::caller::HistoryExcerptReport;
 use super::fields::{decode_transfer, digest_json, transfer_json};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, count};
@@ -36,7 +36,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let (excerpt, digest) =
             Excerpt::check(&text, &key).map_err(|error| rejected_file_failure(&arguments.file, &error))?;
         arguments.require_digest(&key, &[&digest])?;
-        let (history, report) = (describe_history(&digest), ExcerptReport::from_excerpt(&excerpt, digest));
+        let (history, report) =
+            (describe_digest_coverage(&digest), HistoryExcerptReport::from_excerpt(&excerpt, digest));
         if json {
             super::print_json(&report.to_json())?;
         } else {
@@ -52,7 +53,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Checked::Consistency { older, newer } => arguments.require_digest(&key, &[older, newer])?,
     }
     if json {
-        super::print_json(&checked_json(&checked))?;
+        super::print_json(&verified_proof_json(&checked))?;
     } else {
         print_stdout(&format_check_result(&checked))?;
     }
@@ -86,7 +87,7 @@ fn public_key(text: &str) -> Result<PublicKey, Failure> {
     PublicKey::parse(&encoded).map_err(|error| Failure::usage(format!("--key: {error}")))
 }
 
-fn checked_json(checked: &Checked) -> Value {
+fn verified_proof_json(checked: &Checked) -> Value {
     match checked {
         Checked::Digest(digest) => json!({ "proves": "digest", "digest": digest_json(digest) }),
         Checked::Inclusion { record, index, digest } => {
@@ -99,7 +100,7 @@ fn checked_json(checked: &Checked) -> Value {
     }
 }
 
-fn describe_history(digest: &Digest) -> String {
+fn describe_digest_coverage(digest: &Digest) -> String {
     let date = digest.date.as_deref().map_or(String::new(), |date| format!(", business date {date}"));
     let records = print::plural(digest.head.size, "record", "records");
     format!("{} {records} of {}{date}", count(digest.head.size), digest.origin)
@@ -113,7 +114,7 @@ fn format_check_result(checked: &Checked) -> String {
             format!(
                 "This transfer is record {index} of the signed history: the first {}.\n\ntransfer \
                  {}\n  debit  {}\n  credit {}\n  amount {} {}\n  code   {}\n  stamp  {}\n",
-                describe_history(digest),
+                describe_digest_coverage(digest),
                 transfer.id,
                 transfer.debit_account_id,
                 transfer.credit_account_id,
@@ -125,8 +126,8 @@ fn format_check_result(checked: &Checked) -> String {
         }
         Checked::Consistency { older, newer } => format!(
             "Nothing was changed or removed between the two digests: the first {}\nbegin with the first {}.\n",
-            describe_history(newer),
-            describe_history(older)
+            describe_digest_coverage(newer),
+            describe_digest_coverage(older)
         ),
     }
 }

@@ -1,10 +1,10 @@
 //! `fen proof digest`: signs a digest of the current history.
 
 use super::shards::ShardProofClient;
-use super::signing::sign_head;
+use super::signing::sign_history_head;
 use super::stored;
 use crate::books::{LedgerArguments, LedgerLocation};
-use crate::errors::{ledger_stopped, open_existing};
+use crate::errors::{ledger_stopped_failure, open_existing};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_ledger::Ledger;
@@ -43,7 +43,7 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let key = signing_key(&arguments.key)?;
     match arguments.place.location() {
-        LedgerLocation::Directory(data) => sign_local(arguments, data, &key, json),
+        LedgerLocation::Directory(data) => sign_local_ledger_digest(arguments, data, &key, json),
         LedgerLocation::Cluster(connection) => {
             let digests_dir =
                 arguments.digests.as_deref().ok_or_else(|| Failure::usage("--digests is missing"))?;
@@ -63,10 +63,15 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-fn sign_local(arguments: &Arguments, data: &Path, key: &SigningKey, json: bool) -> Result<Exit, Failure> {
+fn sign_local_ledger_digest(
+    arguments: &Arguments,
+    data: &Path,
+    key: &SigningKey,
+    json: bool,
+) -> Result<Exit, Failure> {
     let ledger = open_existing(data)?;
     let content = if arguments.books { Content::TotalsAndBooks } else { Content::Totals };
-    let (digest, note) = sign_and_store(&ledger, data, key, arguments.shard, content)?;
+    let (digest, note) = sign_and_store_digest(&ledger, data, key, arguments.shard, content)?;
     if json {
         if arguments.out.is_some() {
             super::write(arguments.out.as_ref(), &note)?;
@@ -85,15 +90,15 @@ pub(super) fn signing_key(path: &Path) -> Result<SigningKey, Failure> {
 }
 
 /// Signs the current history and stores the signed note in the data directory.
-pub(super) fn sign_and_store(
+pub(super) fn sign_and_store_digest(
     ledger: &Ledger,
     directory: &Path,
     key: &SigningKey,
     shard: u32,
     content: Content,
 ) -> Result<(Digest, String), Failure> {
-    let head = ledger.history_head(content).map_err(|error| ledger_stopped(&error))?;
-    let (digest, note) = sign_head(&head, key, shard)?;
+    let head = ledger.history_head(content).map_err(|error| ledger_stopped_failure(&error))?;
+    let (digest, note) = sign_history_head(&head, key, shard)?;
     stored::store_digest(&stored::digest_dir(directory), &digest, &note)?;
     Ok((digest, note))
 }

@@ -4,7 +4,7 @@ use crate::exit::Failure;
 use fen_proof::{Digest, TreeHash};
 
 /// Returns the error for a ledger that has a different root at the digest's size, or fewer records.
-pub(super) fn history_mismatch(digest: &Digest, root: Option<TreeHash>, records: u64) -> Failure {
+pub(super) fn history_mismatch_failure(digest: &Digest, root: Option<TreeHash>, records: u64) -> Failure {
     let (size, origin) = (digest.head.size, &digest.origin);
     let message = match root {
         Some(_) => format!(
@@ -20,7 +20,7 @@ pub(super) fn history_mismatch(digest: &Digest, root: Option<TreeHash>, records:
 }
 
 /// Returns the error for a record that is newer than the digest.
-pub(super) fn not_covered(name: &str, index: u64, size: u64) -> Failure {
+pub(super) fn not_covered_by_digest_failure(name: &str, index: u64, size: u64) -> Failure {
     Failure::rejected(format!(
         "{name} is record {index}, but the digest covers only the first {size} records"
     ))

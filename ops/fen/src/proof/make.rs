@@ -2,12 +2,12 @@
 //! proof between two digests.
 
 use super::caller::{self, LoanEventArguments};
-use super::digest::{sign_and_store, signing_key};
-use super::errors::{history_mismatch, not_covered};
+use super::digest::{sign_and_store_digest, signing_key};
+use super::errors::{history_mismatch_failure, not_covered_by_digest_failure};
 use super::shards::{ProofRequest, ShardProofClient};
 use super::stored::{self, StoredDigest};
 use crate::books::{LedgerArguments, LedgerLocation};
-use crate::errors::{ledger_stopped, open_existing};
+use crate::errors::{ledger_stopped_failure, open_existing};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_book::RecordNumber;
@@ -75,7 +75,7 @@ pub(super) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let text = match arguments.place.location() {
-        LedgerLocation::Directory(data) => prove_local(arguments, data)?,
+        LedgerLocation::Directory(data) => prove_on_local_ledger(arguments, data)?,
         LedgerLocation::Cluster(connection) => {
             prove_on_cluster(arguments, &ShardProofClient::new(&connection)?)?
         }
@@ -95,7 +95,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn missing_subject() -> Failure {
+fn missing_proof_subject_failure() -> Failure {
     Failure::usage("specify a transfer, an order, a loan and its event, or two digests")
 }
 
@@ -104,7 +104,7 @@ const SEARCHED_LOAN_POSTINGS_MAX: u32 = fen_ledger::statement::LINES_MAX;
 
 impl Arguments {
     /// Returns whether the caller's identity is to be proved too.
-    pub(super) fn includes_caller(&self) -> bool {
+    pub(super) fn proves_caller_identity(&self) -> bool {
         self.who || self.event.loan().is_some()
     }
 
@@ -117,20 +117,20 @@ impl Arguments {
             (Some(loan), _, _) => (self.event.transfer(loan, &postings(loan)?)?.get(), false),
             (None, Some(id), _) => (id, false),
             (None, None, Some(id)) => (id, true),
-            (None, None, None) => return Err(missing_subject()),
+            (None, None, None) => return Err(missing_proof_subject_failure()),
         };
-        Ok(ProofRequest { id, is_order, with_caller: self.includes_caller() })
+        Ok(ProofRequest { id, is_order, with_caller: self.proves_caller_identity() })
     }
 }
 
-fn prove_local(arguments: &Arguments, data: &Path) -> Result<String, Failure> {
+fn prove_on_local_ledger(arguments: &Arguments, data: &Path) -> Result<String, Failure> {
     let ledger = open_existing(data)?;
     if let (Some(from), Some(to)) = (&arguments.from, &arguments.to) {
         return prove_consistency(&ledger, from, to);
     }
     let request = arguments.proof_request(|loan| {
         let postings = ledger.loan_postings(loan, Direction::NewestFirst, SEARCHED_LOAN_POSTINGS_MAX);
-        postings.map_err(|error| ledger_stopped(&error))
+        postings.map_err(|error| ledger_stopped_failure(&error))
     })?;
     let stored = load_or_sign_digest(&ledger, data, arguments)?;
     if request.is_order {
@@ -156,7 +156,7 @@ fn prove_on_cluster(arguments: &Arguments, shards: &ShardProofClient) -> Result<
     if let Some(path) = &arguments.key {
         shards.sign(digests, &signing_key(path)?, arguments.shard, false)?;
     }
-    shards.inclusion_anywhere(digests, request)
+    shards.prove_inclusion_on_any_shard(digests, request)
 }
 
 fn read_digest(path: &Path) -> Result<StoredDigest, Failure> {
@@ -172,7 +172,7 @@ fn load_or_sign_digest(ledger: &Ledger, data: &Path, arguments: &Arguments) -> R
     }
     if let Some(path) = &arguments.key {
         let key = signing_key(path)?;
-        let (digest, note) = sign_and_store(ledger, data, &key, arguments.shard, Content::Totals)?;
+        let (digest, note) = sign_and_store_digest(ledger, data, &key, arguments.shard, Content::Totals)?;
         return Ok(StoredDigest { digest, note });
     }
     stored::read_newest_digest(&stored::digest_dir(data))?.ok_or_else(|| {
@@ -184,10 +184,14 @@ fn load_or_sign_digest(ledger: &Ledger, data: &Path, arguments: &Arguments) -> R
 }
 
 /// Checks that the ledger's root matches the digest's. A proof against a different root would be worthless.
-fn check_root(tree: &mut RecordTree<'_>, digest: &Digest) -> Result<(), Failure> {
+fn check_root_matches_digest(tree: &mut RecordTree<'_>, digest: &Digest) -> Result<(), Failure> {
     let size = digest.head.size;
-    let root = tree.root(size).map_err(|error| ledger_stopped(&error))?;
-    if root == Some(digest.head.root) { Ok(()) } else { Err(history_mismatch(digest, root, tree.size())) }
+    let root = tree.root(size).map_err(|error| ledger_stopped_failure(&error))?;
+    if root == Some(digest.head.root) {
+        Ok(())
+    } else {
+        Err(history_mismatch_failure(digest, root, tree.size()))
+    }
 }
 
 /// Creates the proof for a non-monetary operation, with all of its records.
@@ -196,14 +200,14 @@ fn prove_non_monetary_operation(
     stored: StoredDigest,
     request: ProofRequest,
 ) -> Result<String, Failure> {
-    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
-    let found = tree.find_order(request.id).map_err(|error| ledger_stopped(&error))?;
+    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped_failure(&error))?;
+    let found = tree.find_order(request.id).map_err(|error| ledger_stopped_failure(&error))?;
     let numbers = found
         .ok_or_else(|| Failure::not_found(format!("{} does not exist in this ledger", request.name())))?;
-    check_root(&mut tree, &stored.digest)?;
+    check_root_matches_digest(&mut tree, &stored.digest)?;
     let (size, last) = (stored.digest.head.size, numbers.end - 1);
     if last >= size {
-        return Err(not_covered(&request.name(), last, size));
+        return Err(not_covered_by_digest_failure(&request.name(), last, size));
     }
     let found_excerpt = if request.with_caller {
         tree.excerpt(RecordNumber::new(last), size)
@@ -211,25 +215,31 @@ fn prove_non_monetary_operation(
         tree.excerpt_of(numbers, size)
     };
     let found_excerpt = found_excerpt
-        .map_err(|error| ledger_stopped(&error))?
-        .ok_or_else(|| caller::no_caller_recorded(&request.name()))?;
-    caller::build_excerpt_proof(found_excerpt.first.get(), &found_excerpt.records, found_excerpt.path, stored)
+        .map_err(|error| ledger_stopped_failure(&error))?
+        .ok_or_else(|| caller::no_caller_recorded_failure(&request.name()))?;
+    caller::build_history_excerpt_proof(
+        found_excerpt.first.get(),
+        &found_excerpt.records,
+        found_excerpt.path,
+        stored,
+    )
 }
 
 fn prove_inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Result<String, Failure> {
     let id = TransferId::new(request.id);
-    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
-    let found = tree.find(id).map_err(|error| ledger_stopped(&error))?;
+    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped_failure(&error))?;
+    let found = tree.find(id).map_err(|error| ledger_stopped_failure(&error))?;
     let (number, record) =
         found.ok_or_else(|| Failure::not_found(format!("transfer {id} does not exist in this ledger")))?;
-    check_root(&mut tree, &stored.digest)?;
+    check_root_matches_digest(&mut tree, &stored.digest)?;
     let size = stored.digest.head.size;
-    let path = tree.inclusion(number, size).map_err(|error| ledger_stopped(&error))?;
-    let path = path.ok_or_else(|| not_covered(&request.name(), number.get(), size))?;
+    let path = tree.inclusion(number, size).map_err(|error| ledger_stopped_failure(&error))?;
+    let path = path.ok_or_else(|| not_covered_by_digest_failure(&request.name(), number.get(), size))?;
     if request.with_caller {
-        let found_excerpt = tree.excerpt(number, size).map_err(|error| ledger_stopped(&error))?;
-        let found_excerpt = found_excerpt.ok_or_else(|| caller::no_caller_recorded(&request.name()))?;
-        return caller::build_excerpt_proof(
+        let found_excerpt = tree.excerpt(number, size).map_err(|error| ledger_stopped_failure(&error))?;
+        let found_excerpt =
+            found_excerpt.ok_or_else(|| caller::no_caller_recorded_failure(&request.name()))?;
+        return caller::build_history_excerpt_proof(
             found_excerpt.first.get(),
             &found_excerpt.records,
             found_excerpt.path,
@@ -255,12 +265,12 @@ fn read_digest_pair(from: &Path, to: &Path) -> Result<(StoredDigest, StoredDiges
 fn prove_consistency(ledger: &Ledger, from: &Path, to: &Path) -> Result<String, Failure> {
     let (older, newer) = read_digest_pair(from, to)?;
     let (from_size, to_size) = (older.digest.head.size, newer.digest.head.size);
-    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
+    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped_failure(&error))?;
     for stored in [&older, &newer] {
-        check_root(&mut tree, &stored.digest)?;
+        check_root_matches_digest(&mut tree, &stored.digest)?;
     }
     let path: Option<Vec<TreeHash>> =
-        tree.consistency(from_size, to_size).map_err(|error| ledger_stopped(&error))?;
+        tree.consistency(from_size, to_size).map_err(|error| ledger_stopped_failure(&error))?;
     let path =
         path.ok_or_else(|| Failure::rejected("the ledger has fewer records than the digests cover"))?;
     Ok(Consistency { path, older: older.note, newer: newer.note }.to_text())

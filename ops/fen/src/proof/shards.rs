@@ -5,8 +5,8 @@
 //! ledger actually has.
 
 use super::caller;
-use super::errors::history_mismatch;
-use super::signing::sign_head;
+use super::errors::history_mismatch_failure;
+use super::signing::sign_history_head;
 use super::stored::{self, StoredDigest};
 use crate::connect::{self, ClusterArgs};
 use crate::exit::Failure;
@@ -75,7 +75,7 @@ impl ShardProofClient {
     ) -> Result<Vec<(PathBuf, Digest)>, Failure> {
         let heads = self.block_on(self.client.heads(shard, books))?;
         let sign = |(shard, head): &(u32, _)| {
-            let (digest, note) = sign_head(head, key, *shard)?;
+            let (digest, note) = sign_history_head(head, key, *shard)?;
             let path = stored::store_digest(&stored::shard_digest_dir(digests, *shard), &digest, &note)?;
             Ok((path, digest))
         };
@@ -126,7 +126,7 @@ impl ShardProofClient {
     }
 
     /// Creates an inclusion proof against the newest digest of the shard that has the transfer.
-    pub(super) fn inclusion_anywhere(
+    pub(super) fn prove_inclusion_on_any_shard(
         &self,
         digests: &Path,
         request: ProofRequest,
@@ -176,8 +176,8 @@ impl ShardProofClient {
         }
         let sizes = (older.digest.head.size, newer.digest.head.size);
         let reply = self.block_on(self.client.consistency(shard, sizes.0, sizes.1))?;
-        check_root(&older.digest, &reply.older_root, reply.records)?;
-        check_root(&newer.digest, &reply.newer_root, reply.records)?;
+        check_root_matches_digest(&older.digest, &reply.older_root, reply.records)?;
+        check_root_matches_digest(&newer.digest, &reply.newer_root, reply.records)?;
         let path = proofs::path(&reply.path).ok_or_else(malformed_response)?;
         Ok(Consistency { path, older: older.note, newer: newer.note }.to_text())
     }
@@ -229,9 +229,9 @@ fn decode_root_hash(root: &[u8]) -> Result<Option<TreeHash>, Failure> {
 }
 
 /// Checks that the shard's root matches the digest's.
-fn check_root(digest: &Digest, root: &[u8], records: u64) -> Result<(), Failure> {
+fn check_root_matches_digest(digest: &Digest, root: &[u8], records: u64) -> Result<(), Failure> {
     let root = decode_root_hash(root)?;
-    if root == Some(digest.head.root) { Ok(()) } else { Err(history_mismatch(digest, root, records)) }
+    if root == Some(digest.head.root) { Ok(()) } else { Err(history_mismatch_failure(digest, root, records)) }
 }
 
 fn build_proof(
@@ -239,16 +239,21 @@ fn build_proof(
     reply: &wire::InclusionReply,
     request: ProofRequest,
 ) -> Result<String, Failure> {
-    check_root(&stored.digest, &reply.root, reply.records)?;
+    check_root_matches_digest(&stored.digest, &reply.root, reply.records)?;
     if !reply.is_covered {
-        return Err(super::errors::not_covered(&request.name(), reply.index, stored.digest.head.size));
+        return Err(super::errors::not_covered_by_digest_failure(
+            &request.name(),
+            reply.index,
+            stored.digest.head.size,
+        ));
     }
     if request.with_caller || request.is_order {
-        let excerpt = reply.excerpt.as_ref().ok_or_else(|| caller::no_caller_recorded(&request.name()))?;
+        let excerpt =
+            reply.excerpt.as_ref().ok_or_else(|| caller::no_caller_recorded_failure(&request.name()))?;
         let records = excerpt.records.chunks(RECORD_BYTES).map(Transfer::read_from_bytes);
         let records = records.collect::<Result<Vec<_>, _>>().map_err(|_| malformed_response())?;
         let path = proofs::path(&excerpt.path).ok_or_else(malformed_response)?;
-        return caller::build_excerpt_proof(excerpt.first, &records, path, stored);
+        return caller::build_history_excerpt_proof(excerpt.first, &records, path, stored);
     }
     let record = reply.record[..].try_into().map_err(|_| malformed_response())?;
     let path = proofs::path(&reply.path).ok_or_else(malformed_response)?;

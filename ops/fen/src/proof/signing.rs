@@ -7,7 +7,7 @@ use fen_proof::digest::origin;
 use fen_proof::{DecimalSum, Digest, SigningKey};
 
 /// Signs a digest of the given history head.
-pub(super) fn sign_head(
+pub(super) fn sign_history_head(
     head: &HistoryHead,
     key: &SigningKey,
     shard: u32,

@@ -1,7 +1,7 @@
 //! The signed digests stored alongside the ledger. Proofs are made against the newest, and `fen verify`
 //! checks the ledger against all of them.
 
-use crate::errors::ledger_stopped;
+use crate::errors::ledger_stopped_failure;
 use crate::exit::Failure;
 use fen_ledger::Ledger;
 use fen_proof::{Digest, TreeHash};
@@ -76,7 +76,7 @@ pub(crate) fn check_stored_digests(ledger: &Ledger, directory: &Path) -> Result<
     if list_digest_paths(&dir)?.is_empty() {
         return Ok(Vec::new());
     }
-    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
+    let mut tree = ledger.record_tree().map_err(|error| ledger_stopped_failure(&error))?;
     let root = |digest: &Digest| tree.root(digest.head.size).map(|root| (root, tree.size()));
     check_digests_in(&dir, root).map(|(_, mismatches)| mismatches)
 }

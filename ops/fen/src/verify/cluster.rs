@@ -23,7 +23,7 @@ const CLUSTER_FAILURE_ADVICE: &str = "VERIFICATION FAILED. If a replica did not 
      keep its disk and replace the node: fen cluster replace-node.";
 
 /// The advice printed if cross-shard transfers are booked on only one side.
-const ONE_SIDED_ADVICE: &str = "CROSS-SHARD TRANSFERS ARE BOOKED ON ONLY ONE SIDE. If this cluster was restored from a backup, that \
+const ONE_SIDED_TRANSFER_ADVICE: &str = "CROSS-SHARD TRANSFERS ARE BOOKED ON ONLY ONE SIDE. If this cluster was restored from a backup, that \
      backup was not consistent: accept no payments here, and restore an earlier or a later one (fen \
      cluster restore --backup NAME) that passes verification. If there is none, resubmit the payments \
      from the times listed above with their original ids: an existing side returns `exists`, and the \
@@ -32,7 +32,7 @@ const ONE_SIDED_ADVICE: &str = "CROSS-SHARD TRANSFERS ARE BOOKED ON ONLY ONE SID
 
 fn advice_for_findings(findings: &[Finding]) -> &'static str {
     if findings.iter().any(|finding| finding.code == FindingCode::ClearingUnbalanced) {
-        ONE_SIDED_ADVICE
+        ONE_SIDED_TRANSFER_ADVICE
     } else {
         CLUSTER_FAILURE_ADVICE
     }
@@ -47,7 +47,7 @@ pub(super) fn run(
 ) -> Result<Exit, Failure> {
     // Report a directory without digests before the replicas start their work.
     let history = digests.map_or(Ok(Vec::new()), |digests| check_shard_digests(reach, digests))?;
-    let bar = crate::progress::items_bar("loans", 0);
+    let bar = crate::progress::items_progress_bar("loans", 0);
     let on_progress = |loans| bar.inc(loans);
     let reply = block_on(async {
         reach
@@ -58,7 +58,7 @@ pub(super) fn run(
     });
     bar.finish_and_clear();
     let (reply, notes, findings) = reply?;
-    let (mut audit, digest) = merge_audits(&reply)?;
+    let (mut audit, digest) = merge_replica_audits(&reply)?;
     audit.faults.extend(history);
     let skipped: Vec<SkippedCommandReport> = reply.passed_over.iter().map(skipped_command).collect();
     let report = VerifyReport {
@@ -91,11 +91,11 @@ fn skipped_command(command: &wire::PassedOver) -> SkippedCommandReport {
 
 /// Verifies a cluster and returns the merged audit and the digests of its shards.
 pub(crate) async fn audit_cluster(client: &Client) -> Result<(Audit, String), Failure> {
-    merge_audits(&client.verify(&|_loans| ()).await.map_err(client_failure)?)
+    merge_replica_audits(&client.verify(&|_loans| ()).await.map_err(client_failure)?)
 }
 
 /// Merges the totals of one replica per shard with the errors of all replicas.
-fn merge_audits(reply: &wire::VerifyReply) -> Result<(Audit, String), Failure> {
+fn merge_replica_audits(reply: &wire::VerifyReply) -> Result<(Audit, String), Failure> {
     let malformed = || Failure::unreachable("cannot parse the cluster's response");
     let mut audit = Audit { faults: reply.faults.clone(), ..Audit::default() };
     let mut digests = Vec::new();

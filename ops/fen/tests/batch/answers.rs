@@ -6,7 +6,7 @@ use crate::fen::{code, stderr_text, stdout_text, text};
 use serde_json::json;
 
 /// Returns a file of two payments between IBANs, with remittance information.
-fn invoices(day: &str) -> String {
+fn invoice_payment_file(day: &str) -> String {
     let item = |id: &str, amount: &str, text: &str| {
         format!(
             "<CdtTrfTxInf><PmtId><InstrId>I-{id}</InstrId><EndToEndId>{id}</EndToEndId></PmtId>\
@@ -28,7 +28,7 @@ fn invoices(day: &str) -> String {
 }
 
 fn account(iban: &str) -> String {
-    fen_payments::values::iban_account(iban).unwrap().to_string()
+    fen_payments::values::account_id_from_iban(iban).unwrap().to_string()
 }
 
 impl Bank {
@@ -57,7 +57,7 @@ fn pay_invoices(bank: &Bank) -> ([String; 2], std::path::PathBuf) {
     session.finish();
     bank.day_end("2026-03-01");
     let rules = bank.file("rules.toml", "[open]\ncode = 2\n");
-    let file = bank.file("invoices.xml", &invoices("2026-03-02"));
+    let file = bank.file("invoices.xml", &invoice_payment_file("2026-03-02"));
     assert_eq!(bank.batch(&["submit", text(&file), "--rules", text(&rules)]).0, 0);
     ([payer, payee], file)
 }
@@ -145,7 +145,7 @@ fn statement_shows_payer_texts_until_erased() {
 }
 
 #[test]
-fn open_day_has_no_closing_balance() {
+fn statement_of_an_open_business_day_has_no_closing_balance() {
     let bank = Bank::open();
     bank.day_end("2026-03-01");
     let pay = |id: &str| {

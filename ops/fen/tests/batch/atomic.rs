@@ -1,6 +1,6 @@
 //! All-or-nothing files that are larger than one command. They are atomic wherever processing is interrupted.
 
-use super::{Bank, fen, outcomes_in};
+use super::{Bank, count_stored_outcomes, fen};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -108,7 +108,7 @@ fn atomic_file_survives_interruption() {
         let submit = ["batch", "submit", fen::text(&file), "--data", fen::text(&data)];
         let mut child = fen::fen(&submit).stdout(std::process::Stdio::null()).spawn().unwrap();
         let deadline = Instant::now() + Duration::from_mins(1);
-        while outcomes_in(&data) < outcomes_min && child.try_wait().unwrap().is_none() {
+        while count_stored_outcomes(&data) < outcomes_min && child.try_wait().unwrap().is_none() {
             assert!(Instant::now() < deadline, "no progress within a minute");
             std::thread::sleep(Duration::from_millis(1));
         }
@@ -132,7 +132,7 @@ fn cancelling_atomic_file_releases_reservations() {
     let submit = ["batch", "submit", fen::text(&file), "--data", fen::text(&data)];
     let mut child = fen::fen(&submit).stdout(std::process::Stdio::null()).spawn().unwrap();
     let deadline = Instant::now() + Duration::from_mins(1);
-    while outcomes_in(&data) < 1 && child.try_wait().unwrap().is_none() {
+    while count_stored_outcomes(&data) < 1 && child.try_wait().unwrap().is_none() {
         assert!(Instant::now() < deadline, "no progress within a minute");
         std::thread::sleep(Duration::from_millis(1));
     }

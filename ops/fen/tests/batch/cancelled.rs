@@ -1,13 +1,13 @@
 //! Cancelled files: no further items are executed, and those already executed are reported.
 
-use super::{Bank, ITEM_COUNT, RULES, assert_all_created, kill_run};
+use super::{Bank, ITEM_COUNT, PROCESSING_RULES_TOML, assert_all_created, kill_file_run_partway};
 use crate::fen::text;
 use serde_json::json;
 
 #[test]
 fn cancelled_items_are_not_executed() {
     let bank = Bank::open();
-    let rules = bank.file("rules.toml", RULES);
+    let rules = bank.file("rules.toml", PROCESSING_RULES_TOML);
     let file = bank.file("later.csv", "id,credit_account,amount,periods,on\nL-1,1,600.00,5,2090-01-02\n");
     let (_, lines) = bank.batch(&["submit", text(&file), "--rules", text(&rules), "--message-id", "LATER"]);
     assert_eq!([&lines[0]["state"], &lines[0]["next_on"]], [&json!("waits"), &json!("2090-01-02")]);
@@ -22,7 +22,7 @@ fn cancelled_items_are_not_executed() {
 #[test]
 fn items_executed_before_cancellation_are_reported() {
     let bank = Bank::open();
-    if kill_run(&bank) >= u64::from(ITEM_COUNT) {
+    if kill_file_run_partway(&bank) >= u64::from(ITEM_COUNT) {
         return;
     }
     let (_, lines) = bank.batch(&["cancel", "MANY", "--by", "anna"]);

@@ -63,7 +63,7 @@ fn corrected_file_is_held_until_confirmed() {
 }
 
 #[test]
-fn same_id_is_new_on_another_date_and_a_correction_with_another_amount() {
+fn reused_id_is_new_if_date_differs_and_a_correction_if_amount_differs() {
     let bank = Bank::open();
     bank.day_end("2026-03-01");
     let wages = |day: &str, amount: &str| {
@@ -219,7 +219,7 @@ fn resent_list_is_held_until_the_next_month() {
 }
 
 #[test]
-fn only_new_pays_just_the_new_items() {
+fn only_new_flag_pays_just_the_new_items() {
     let bank = Bank::open();
     assert_eq!(bank.batch(&["submit", text(&bank.file("list.csv", UNDATED_PAYMENT_LIST))]).0, 0);
     let corrected =

@@ -2,7 +2,7 @@
 //! executed once.
 
 use super::nodes::{self, Nodes};
-use super::{fen, outcomes_in};
+use super::{count_stored_outcomes, fen};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 use std::path::Path;
@@ -60,7 +60,7 @@ fn start(nodes: &Nodes, endpoints: &str, arguments: &[&str]) -> Child {
 /// Waits until this many items have an outcome, or the child has exited.
 fn wait_for(child: &mut Child, directory: &Path, outcomes: u64) {
     let deadline = Instant::now() + Duration::from_mins(3);
-    while outcomes_in(directory) < outcomes && child.try_wait().unwrap().is_none() {
+    while count_stored_outcomes(directory) < outcomes && child.try_wait().unwrap().is_none() {
         assert!(Instant::now() < deadline, "fewer than {outcomes} outcomes after three minutes");
         std::thread::sleep(Duration::from_millis(2));
     }
@@ -91,11 +91,11 @@ fn every_item_executes_once_despite_killed_processes() {
     child.wait().unwrap();
     // Kill the gateway that the next client contacts first and, once it is back, another node. Each leads
     // some group.
-    let stored = outcomes_in(nodes.directory());
+    let stored = count_stored_outcomes(nodes.directory());
     let mut child = start(&nodes, &endpoints, &["run"]);
     wait_for(&mut child, nodes.directory(), (stored + 1).min(ITEM_COUNT as u64));
     nodes.kill(1);
-    let stored = outcomes_in(nodes.directory());
+    let stored = count_stored_outcomes(nodes.directory());
     wait_for(&mut child, nodes.directory(), (stored + 1).min(ITEM_COUNT as u64));
     nodes.start(1);
     nodes.kill(2);

@@ -23,7 +23,7 @@ pub(crate) struct Page {
 
 /// The directive for a block.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Directive {
+pub(crate) enum CodeBlockDirective {
     Runs { exit: i32 },
     Background { until: String },
     NotRun,
@@ -31,16 +31,16 @@ pub(crate) enum Directive {
 
 /// A block of shell commands.
 #[derive(Debug)]
-pub(crate) struct Block {
+pub(crate) struct ShellCodeBlock {
     pub(crate) line: usize,
-    pub(crate) directive: Directive,
+    pub(crate) directive: CodeBlockDirective,
     pub(crate) script: String,
     pub(crate) output: Option<String>,
 }
 
-const DEFAULT_DIRECTIVE: Directive = Directive::Runs { exit: 0 };
+const DEFAULT_DIRECTIVE: CodeBlockDirective = CodeBlockDirective::Runs { exit: 0 };
 
-impl Directive {
+impl CodeBlockDirective {
     fn parse(comment: &str) -> Self {
         if comment.starts_with("not run: ") {
             return Self::NotRun;
@@ -63,8 +63,8 @@ impl Page {
     }
 
     /// Returns the page's shell blocks, in order.
-    pub(crate) fn blocks(&self) -> Vec<Block> {
-        let mut blocks: Vec<Block> = Vec::new();
+    pub(crate) fn blocks(&self) -> Vec<ShellCodeBlock> {
+        let mut blocks: Vec<ShellCodeBlock> = Vec::new();
         let (mut directive, mut follows_shell_block) = (DEFAULT_DIRECTIVE, false);
         let mut lines = self.text.lines().enumerate();
         while let Some((index, line)) = lines.next() {
@@ -80,7 +80,7 @@ impl Page {
                 );
                 let is_shell = language == "sh";
                 if is_shell {
-                    blocks.push(Block {
+                    blocks.push(ShellCodeBlock {
                         line: index + 1,
                         directive: directive.clone(),
                         script: body,
@@ -91,7 +91,7 @@ impl Page {
                 }
                 (directive, follows_shell_block) = (DEFAULT_DIRECTIVE, is_shell);
             } else if let Some(comment) = comment(line) {
-                directive = Directive::parse(comment);
+                directive = CodeBlockDirective::parse(comment);
             } else if !line.is_empty() {
                 (directive, follows_shell_block) = (DEFAULT_DIRECTIVE, false);
             }
@@ -127,18 +127,18 @@ fn anchor(title: &str) -> String {
 }
 
 /// Returns the backtick-quoted spans of a line.
-pub(crate) fn code_in(line: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn inline_code_spans(line: &str) -> impl Iterator<Item = &str> {
     line.split('`').skip(1).step_by(2)
 }
 
 /// Returns the targets of a line's links within the repository.
-pub(crate) fn links_in(line: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn repository_link_targets(line: &str) -> impl Iterator<Item = &str> {
     let targets = line.split("](").skip(1).filter_map(|rest| rest.split_once(')'));
     targets.map(|(target, _)| target).filter(|target| !target.contains("://"))
 }
 
 /// Returns the invocations of `fen` in a script.
-pub(crate) fn calls_in(script: &str) -> Vec<String> {
+pub(crate) fn fen_invocations(script: &str) -> Vec<String> {
     let script = script.replace("\\\n", " ");
     let parts = script.lines().flat_map(|line| {
         let (command, _comment) = line.split_once(" #").unwrap_or((line, ""));
@@ -202,11 +202,11 @@ fn blocks_are_parsed_from_a_page() {
     let [first, second] = &page.blocks()[..] else { panic!("expected two blocks") };
     assert_eq!(
         (first.line, &first.directive, first.output.as_deref()),
-        (4, &Directive::Runs { exit: 1 }, Some("no"))
+        (4, &CodeBlockDirective::Runs { exit: 1 }, Some("no"))
     );
-    assert_eq!(calls_in(&first.script), ["fen pay 1    2 3"]);
-    assert_eq!((&second.directive, second.output.as_deref()), (&Directive::NotRun, None));
-    assert_eq!(calls_in(&second.script), ["fen exec"]);
+    assert_eq!(fen_invocations(&first.script), ["fen pay 1    2 3"]);
+    assert_eq!((&second.directive, second.output.as_deref()), (&CodeBlockDirective::NotRun, None));
+    assert_eq!(fen_invocations(&second.script), ["fen exec"]);
     assert_eq!(page.anchors(), ["a-page"]);
     assert_eq!(page.prose().map(|(line, _)| line).collect::<Vec<_>>(), [1, 2, 11]);
 }

@@ -1,15 +1,15 @@
 //! Runs a day of staff commands on two embedded ledgers, one with messages and one with their ids.
 
-use super::{CODES_AS_MESSAGES, error_in};
+use super::{CODES_AS_MESSAGES_ENV, parse_error_object};
 use crate::fen::{code, fen, stderr_text, stdout_text};
 use serde_json::Value;
 use std::path::Path;
 use std::process::Output;
 
-const HEADER: &str = "id,act,debit_account,credit_account,amount,currency\n";
+const PAYMENT_CSV_HEADER: &str = "id,act,debit_account,credit_account,amount,currency\n";
 
 /// The payment files: the name and the rows.
-const FILES: [(&str, &str); 4] = [
+const PAYMENT_FILES: [(&str, &str); 4] = [
     ("valid.csv", "a,transfer,1001,1002,10.00,CNY\nb,transfer,1001,1002,20.00,CNY\n"),
     (
         "mixed.csv",
@@ -78,8 +78,8 @@ fn run_all(variables: &[(&str, &str)]) -> Vec<Output> {
     let directory = tempfile::tempdir().unwrap();
     let product = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/products/consumer-loan.toml");
     std::fs::copy(product, directory.path().join("product.toml")).unwrap();
-    for (name, rows) in FILES {
-        std::fs::write(directory.path().join(name), format!("{HEADER}{rows}")).unwrap();
+    for (name, rows) in PAYMENT_FILES {
+        std::fs::write(directory.path().join(name), format!("{PAYMENT_CSV_HEADER}{rows}")).unwrap();
     }
     let run = |(command, _): &(&str, bool)| {
         let arguments: Vec<&str> = command.split(' ').chain(["--data", "books"]).collect();
@@ -89,8 +89,8 @@ fn run_all(variables: &[(&str, &str)]) -> Vec<Output> {
 }
 
 #[test]
-fn staff_commands_behave_alike_without_their_messages() {
-    let (with_messages, with_ids) = (run_all(&[]), run_all(&CODES_AS_MESSAGES));
+fn staff_command_outcomes_do_not_depend_on_message_text() {
+    let (with_messages, with_ids) = (run_all(&[]), run_all(&CODES_AS_MESSAGES_ENV));
     for (((command, succeeds), normal), replaced) in COMMANDS.iter().zip(&with_messages).zip(&with_ids) {
         assert_eq!(
             normal.status.success(),
@@ -141,7 +141,7 @@ fn json_errors_distinguish_rejections_and_missing_records() {
     for language in ["en", "zh"] {
         for (command, error_code, status) in JSON_ERRORS {
             let output = run(command, language);
-            let error = error_in(&stderr_text(&output));
+            let error = parse_error_object(&stderr_text(&output));
             assert_eq!(
                 (code(&output), error["code"].as_str(), error["status"].as_str()),
                 (1, Some(error_code), status),

@@ -7,12 +7,12 @@ use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Output, Stdio};
 
 /// The environment variable that keeps a short stall of a busy machine from causing an election.
-pub(crate) const SLOW_ELECTIONS: &str = "FEN_TEST_SLOW_ELECTIONS";
+pub(crate) const SLOW_ELECTIONS_ENV_VAR: &str = "FEN_TEST_SLOW_ELECTIONS";
 
 /// Builds a `fen` command with these arguments, set to English regardless of the developer's locale.
 pub(crate) fn fen(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_fen"));
-    command.args(arguments).env("FEN_LANG", "en").env(SLOW_ELECTIONS, "1");
+    command.args(arguments).env("FEN_LANG", "en").env(SLOW_ELECTIONS_ENV_VAR, "1");
     command
 }
 

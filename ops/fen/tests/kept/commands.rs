@@ -72,7 +72,7 @@ fn list(command: &[String], lines: &mut BTreeSet<String>) -> Vec<String> {
 }
 
 /// Returns all commands, flags and values, one per line, including the hidden aliases that `fen` accepts.
-pub(crate) fn list_all() -> BTreeSet<String> {
+pub(crate) fn list_commands_and_flags() -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
     let mut pending = vec![Vec::new()];
     for (alias, primary) in COMMAND_ALIASES {

@@ -2,7 +2,7 @@
 //! `compat/make/customers` writes the fixture.
 
 use super::recorded::{assert_matches, query, release_directories};
-use super::{DevClusterProcess, unpacked};
+use super::{DevClusterProcess, unpack_fixture_to_temp_dir};
 use crate::nodes::fen;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -36,7 +36,7 @@ fn restore(directory: &Path, backup: &str, data: &str) {
 #[test]
 fn released_ledger_keeps_its_customer_records() {
     for release in release_directories() {
-        let directory = unpacked(&release, "customers");
+        let directory = unpack_fixture_to_temp_dir(&release, "customers");
         assert_records(&release.join("customers-ledger.txt"), directory.path(), &["--data", "ledger"]);
     }
 }
@@ -44,7 +44,7 @@ fn released_ledger_keeps_its_customer_records() {
 #[test]
 fn older_released_backup_undoes_neither_a_change_nor_an_erasure() {
     for release in release_directories() {
-        let directory = unpacked(&release, "customers");
+        let directory = unpack_fixture_to_temp_dir(&release, "customers");
         restore(directory.path(), "ledger-before", "ledger");
         assert_records(&release.join("customers-ledger.txt"), directory.path(), &["--data", "ledger"]);
     }
@@ -53,7 +53,7 @@ fn older_released_backup_undoes_neither_a_change_nor_an_erasure() {
 #[test]
 fn released_customer_backups_are_restored() {
     for release in release_directories() {
-        let directory = unpacked(&release, "customers");
+        let directory = unpack_fixture_to_temp_dir(&release, "customers");
         for backup in ["ledger-after", "cluster-after"] {
             let data = format!("restored-{backup}");
             run(directory.path(), &format!("exec --data {data}"));
@@ -66,7 +66,7 @@ fn released_customer_backups_are_restored() {
 #[test]
 fn every_node_of_a_released_cluster_returns_its_customer_records_before_and_after_the_upgrade() {
     for release in release_directories() {
-        let directory = unpacked(&release, "customers");
+        let directory = unpack_fixture_to_temp_dir(&release, "customers");
         let _cluster = DevClusterProcess::start(directory.path(), &PORT.to_string());
         let assert_all_nodes = || {
             for port in PORT..PORT + 3 {

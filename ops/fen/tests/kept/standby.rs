@@ -2,7 +2,7 @@
 //! writes the fixture.
 
 use super::recorded::{assert_matches, mismatches, query, release_directories};
-use super::unpacked;
+use super::unpack_fixture_to_temp_dir;
 use crate::nodes::fen;
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader};
@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 /// The standby's client addresses, which are stored in the fixture.
 const STANDBY_ADDRESSES: [&str; 2] = ["--endpoint", "127.0.0.1:21641,127.0.0.1:21642,127.0.0.1:21643"];
 const CATCH_UP_TIMEOUT: Duration = Duration::from_mins(1);
-const PAYMENT: &str = "pay 9000 0x10000000000000001 1.00 --id 99 --json";
+const PAY_COMMAND: &str = "pay 9000 0x10000000000000001 1.00 --id 99 --json";
 
 /// A node process, killed on drop.
 struct Node(Child);
@@ -59,7 +59,7 @@ fn standby_status(directory: &Path) -> Value {
 #[test]
 fn released_standby_resumes_following_and_is_promoted() {
     for release in release_directories() {
-        let fixture = unpacked(&release, "standby");
+        let fixture = unpack_fixture_to_temp_dir(&release, "standby");
         let (directory, balances) = (fixture.path(), release.join("standby.txt"));
         let _nodes = [1, 2, 3].map(|id| Node::start(directory, id));
 
@@ -78,7 +78,7 @@ fn released_standby_resumes_following_and_is_promoted() {
         run(directory, "cluster promote --confirm north --json");
         assert_eq!(standby_status(directory), Value::Null);
         assert_matches(&balances, directory, &STANDBY_ADDRESSES);
-        assert_eq!(run(directory, PAYMENT)["status"], "created");
+        assert_eq!(run(directory, PAY_COMMAND)["status"], "created");
         run(directory, "verify --json");
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 /// The binary under test.
 pub(crate) fn fen() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_fen"));
-    command.env(crate::fen::SLOW_ELECTIONS, "1");
+    command.env(crate::fen::SLOW_ELECTIONS_ENV_VAR, "1");
     command
 }
 

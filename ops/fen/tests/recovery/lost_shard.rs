@@ -1,6 +1,6 @@
 //! `fen cluster recover-shard` when the log archive lacks the shard's last payments.
 
-use super::{CLUSTER, copy_tree, edit_config, stderr};
+use super::{CLUSTER_ID, copy_tree, edit_config, stderr};
 use crate::nodes::{Nodes, wait_until};
 use serde_json::{Value, json};
 use std::fs;
@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::Output;
 
 /// The bank's cash account, of which every shard has a part.
-const CASH: &str = "ffffffff-ffff-ffff-0000-0000000f1001";
+const CASH_ACCOUNT: &str = "ffffffff-ffff-ffff-0000-0000000f1001";
 
 /// Three nodes with a log archive. Shard 2 has a single replica, on node 3.
 struct ShardedBank {
@@ -27,7 +27,7 @@ impl ShardedBank {
     }
 
     fn add(&mut self, node: u64) {
-        self.nodes.write_config(node, CLUSTER);
+        self.nodes.write_config(node, CLUSTER_ID);
         edit_config(&self.nodes, node, |text| {
             format!(
                 "{text}[archive]\ndirectory = \"archive\"\nevery_seconds = 1\n[limits]\nreplay_mb = 1\nkept_entries = 1\n"
@@ -54,7 +54,7 @@ impl ShardedBank {
     }
 
     /// Returns account ids that belong on a shard.
-    fn ids_on(&self, shard: u32) -> Vec<String> {
+    fn account_ids_on_shard(&self, shard: u32) -> Vec<String> {
         let ids: Vec<String> = (1001..1021).map(|id: u32| id.to_string()).collect();
         let located = self.succeed(&format!("cluster locate {}", ids.join(" ")));
         let accounts =
@@ -111,7 +111,7 @@ impl ShardedBank {
     }
 
     fn archived_log(&self) -> PathBuf {
-        self.nodes.directory().join("archive").join(CLUSTER).join("2")
+        self.nodes.directory().join("archive").join(CLUSTER_ID).join("2")
     }
 
     /// Takes a backup, and copies the shard's archived log while nothing writes to it.
@@ -135,21 +135,21 @@ impl ShardedBank {
 #[tokio::test]
 async fn a_shard_is_rebuilt_from_its_checkpoint_and_then_with_a_suspense_account() {
     let mut bank = ShardedBank::new();
-    let (healthy, lost) = (bank.ids_on(1), bank.ids_on(2));
+    let (healthy, lost) = (bank.account_ids_on_shard(1), bank.account_ids_on_shard(2));
     let (payee, payer, suspense) = (healthy[0].as_str(), lost[0].as_str(), lost[1].as_str());
     for account in [payer, payee] {
         bank.succeed(&format!("account open {account} --currency JPY"));
     }
-    for account in [CASH, suspense] {
+    for account in [CASH_ACCOUNT, suspense] {
         bank.succeed(&format!("account open {account} --currency JPY --bank"));
     }
 
     // Only the replica's checkpoint has these deposits: its log is purged, and the archive ends before them.
     bank.back_up("first").await;
-    bank.pay(1..2, (CASH, payer), 1_000);
+    bank.pay(1..2, (CASH_ACCOUNT, payer), 1_000);
     let deposited_at = bank.status()["groups"][2]["last_index"].as_u64().unwrap();
     bank.await_archived().await;
-    bank.pay(1_000..1_300, (CASH, payer), 1);
+    bank.pay(1_000..1_300, (CASH_ACCOUNT, payer), 1);
     wait_until("the log is purged", async || {
         bank.status()["groups"][2]["purged_index"].as_u64() > Some(deposited_at)
     })
@@ -164,7 +164,7 @@ async fn a_shard_is_rebuilt_from_its_checkpoint_and_then_with_a_suspense_account
 
     // The replica is lost too. The payee keeps a payment that was funded by a lost deposit.
     bank.back_up("second").await;
-    bank.pay(3..4, (CASH, payer), 5_000);
+    bank.pay(3..4, (CASH_ACCOUNT, payer), 5_000);
     bank.pay(4..5, (payer, payee), 4_000);
     bank.lose_archived_tail("second");
     bank.add(4);
@@ -179,7 +179,8 @@ async fn a_shard_is_rebuilt_from_its_checkpoint_and_then_with_a_suspense_account
     assert!(bank.rejected(recover).contains("--suspense"));
     assert!(bank.rejected(&format!("{recover} --suspense {payee}")).contains("is not on shard 2"));
     // A shard that took part in a split must also accept an account that all shards share.
-    let report = bank.run(&format!("cluster recover-shard backup node-4.toml --shard 2 --suspense {CASH}"));
+    let report =
+        bank.run(&format!("cluster recover-shard backup node-4.toml --shard 2 --suspense {CASH_ACCOUNT}"));
     assert!(stderr(&report).contains("nothing was changed"), "{}", stderr(&report));
     let recovered = bank.succeed(&format!("{recover} --suspense {suspense}"));
     let suspended = recovered["suspended"].as_array().unwrap();
@@ -192,7 +193,7 @@ async fn a_shard_is_rebuilt_from_its_checkpoint_and_then_with_a_suspense_account
     bank.succeed("verify");
     assert_eq!([payer, payee, suspense].map(|account| bank.balance(account)), [100, 5_200, -4_000]);
 
-    bank.pay(3..4, (CASH, payer), 5_000);
+    bank.pay(3..4, (CASH_ACCOUNT, payer), 5_000);
     bank.pay(5..6, (payer, suspense), 4_000);
     assert_eq!([payer, payee, suspense].map(|account| bank.balance(account)), [1_100, 5_200, 0]);
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// The `fen exec` commands of the routes that have no row in the operation table.
-const OTHER_COMMANDS: [(&str, &str); 8] = [
+const EXEC_COMMANDS_OF_UNLISTED_ROUTES: [(&str, &str); 8] = [
     ("createAccounts", "create_accounts"),
     ("createTransfers", "create_transfers"),
     ("setLimits", "set_limits"),
@@ -89,7 +89,10 @@ pub(super) fn parse(op: &str, body: &Value) -> Result<ExecCommand, FieldError> {
 /// Checks that the reader of a ledger command accepts a value of each field's type, has the same bounds as
 /// the schema, and requires no field of the example that the schema calls optional.
 pub(super) fn assert_same_types(description: &ApiDescription, operation: &Value) {
-    let other = OTHER_COMMANDS.into_iter().find(|(id, _)| operation["operationId"] == *id).map(|(_, op)| op);
+    let other = EXEC_COMMANDS_OF_UNLISTED_ROUTES
+        .into_iter()
+        .find(|(id, _)| operation["operationId"] == *id)
+        .map(|(_, op)| op);
     let Some(op) = operation["x-fen-op"].as_str().or(other) else { return };
     for place in request_fields(description, operation) {
         let rejects = |value: Value| {

@@ -1,7 +1,7 @@
 //! Dedicated gRPC calls through the client library, for each operation that has one in addition to its
 //! `fen exec` line.
 
-use super::requests::Subject;
+use super::requests::RequestTargets;
 
 use fen_access::Operation;
 use fen_access::access::AccessCommand;
@@ -21,19 +21,19 @@ use fen_terms::PeriodUnit;
 type CallReply = Result<String, ClientError>;
 
 #[allow(clippy::unnecessary_wraps, reason = "not every operation has a call")]
-fn formatted<T: std::fmt::Debug>(result: Result<T, ClientError>) -> Option<CallReply> {
+fn to_debug_reply<T: std::fmt::Debug>(result: Result<T, ClientError>) -> Option<CallReply> {
     Some(result.map(|response| format!("{response:?}")))
 }
 
 /// Builds a file that awaits approval, with none of its items executed.
-pub(super) fn pending_file(subject: Subject) -> BatchOrder {
+pub(super) fn pending_file(subject: RequestTargets) -> BatchOrder {
     BatchOrder::Enter(Box::new(BatchFile {
         key: subject.file(),
         message_id: format!("file-{}", subject.ledger),
         initiator: "Payroll".to_owned(),
         format: "csv".to_owned(),
         items: 1,
-        sum: Amount::new(FILE_SUM),
+        sum: Amount::new(PENDING_FILE_TOTAL),
         ledger: LedgerCode::new(subject.ledger),
         // Years in the future.
         first_on: BusinessDate::new(40_000),
@@ -43,12 +43,12 @@ pub(super) fn pending_file(subject: Subject) -> BatchOrder {
 }
 
 /// Builds an empty chunk of that file's remittance texts.
-fn empty_texts(subject: Subject) -> wire::TextsPiece {
+fn empty_remittance_chunk(subject: RequestTargets) -> wire::TextsPiece {
     wire::TextsPiece { key: records::halves(subject.file()), ..wire::TextsPiece::default() }
 }
 
 /// The total amount of [`pending_file`].
-pub(super) const FILE_SUM: u128 = 9_000;
+pub(super) const PENDING_FILE_TOTAL: u128 = 9_000;
 
 fn access_request_json(request: &AccessControlRequest) -> String {
     serde_json::to_string(request).unwrap()
@@ -56,19 +56,19 @@ fn access_request_json(request: &AccessControlRequest) -> String {
 
 /// Sends a payment file call.
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
-async fn file_call(client: &Client, operation: Operation, subject: Subject) -> Option<CallReply> {
+async fn file_call(client: &Client, operation: Operation, subject: RequestTargets) -> Option<CallReply> {
     use Operation as Op;
     let by = String::new();
-    formatted(match operation {
-        Op::ReadTexts => return formatted(client.list_texts(false).await),
-        Op::ReadFiles => return formatted(client.batches(0, "").await),
-        Op::KeepTexts => return formatted(client.store_texts(&empty_texts(subject)).await),
-        Op::EraseTexts => return formatted(client.erase_texts(subject.file(), (0, 0)).await),
+    to_debug_reply(match operation {
+        Op::ReadTexts => return to_debug_reply(client.list_texts(false).await),
+        Op::ReadFiles => return to_debug_reply(client.batches(0, "").await),
+        Op::KeepTexts => return to_debug_reply(client.store_texts(&empty_remittance_chunk(subject)).await),
+        Op::EraseTexts => return to_debug_reply(client.erase_texts(subject.file(), (0, 0)).await),
         Op::SubmitFile => client.batch(&pending_file(subject)).await,
         Op::ReleaseFile => {
             let reply = client.batch(&BatchOrder::Release { key: subject.file(), by }).await;
             let exists = |reply: &BatchReply| reply.outcome.status != BatchStatus::NotFound;
-            return formatted(
+            return to_debug_reply(
                 reply.map(|reply| Some(reply).filter(exists).ok_or("there is no payment file")),
             );
         }
@@ -105,7 +105,7 @@ async fn file_call(client: &Client, operation: Operation, subject: Subject) -> O
 
 /// Sends a customer record call.
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
-async fn customer_call(client: &Client, operation: Operation, subject: Subject) -> Option<CallReply> {
+async fn customer_call(client: &Client, operation: Operation, subject: RequestTargets) -> Option<CallReply> {
     use Operation as Op;
     let request = match operation {
         Op::ReadNames => CustomerRequest::Read(subject.account(1)),
@@ -116,7 +116,7 @@ async fn customer_call(client: &Client, operation: Operation, subject: Subject) 
         Op::EraseCustomer => CustomerRequest::Erase(subject.account(5)),
         _other_group => return None,
     };
-    formatted(
+    to_debug_reply(
         client
             .access(&access_request_json(&AccessControlRequest::Customers(
                 serde_json::to_value(request).unwrap(),
@@ -129,13 +129,13 @@ async fn customer_call(client: &Client, operation: Operation, subject: Subject) 
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
 async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply> {
     use Operation as Op;
-    formatted(match operation {
-        Op::ReadStatus => return formatted(client.status().await),
+    to_debug_reply(match operation {
+        Op::ReadStatus => return to_debug_reply(client.status().await),
         Op::BackUp => {
             let request = wire::BackupPieceRequest { node: 1, group: 1, picture: 1, ..Default::default() };
-            return formatted(client.read_backup(&request).await);
+            return to_debug_reply(client.read_backup(&request).await);
         }
-        Op::Archive => return formatted(client.archive(BusinessDate::new(1)).await),
+        Op::Archive => return to_debug_reply(client.archive(BusinessDate::new(1)).await),
         Op::Found => client.init(Vec::new(), 1).await,
         Op::TransferLeader => client.transfer_leader(77, 1).await,
         Op::Restart => client.restart(77).await,
@@ -143,17 +143,19 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
         Op::ChangeMembers => client.remove_node(99).await,
         Op::Upgrade => client.upgrade(None).await,
         Op::ReadAccess => {
-            return formatted(client.access(&access_request_json(&AccessControlRequest::List)).await);
+            return to_debug_reply(client.access(&access_request_json(&AccessControlRequest::List)).await);
         }
         Op::Grant => {
             let order = AccessCommand::Revoke { principal: "nobody-there".parse().unwrap(), role: None };
-            return formatted(client.access(&access_request_json(&AccessControlRequest::Order(order))).await);
+            return to_debug_reply(
+                client.access(&access_request_json(&AccessControlRequest::Order(order))).await,
+            );
         }
         Op::CloseAccess => {
-            return formatted(client.access(&access_request_json(&AccessControlRequest::Close)).await);
+            return to_debug_reply(client.access(&access_request_json(&AccessControlRequest::Close)).await);
         }
         Op::RevokeCertificates => {
-            return formatted(
+            return to_debug_reply(
                 client
                     .access(&access_request_json(&AccessControlRequest::RevokeCertificates {
                         lists: String::new(),
@@ -162,17 +164,19 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
             );
         }
         Op::ReadProposals => {
-            return formatted(client.access(&access_request_json(&AccessControlRequest::Proposals)).await);
+            return to_debug_reply(
+                client.access(&access_request_json(&AccessControlRequest::Proposals)).await,
+            );
         }
         Op::DecideProposal => {
-            return formatted(
+            return to_debug_reply(
                 client
                     .access(&access_request_json(&AccessControlRequest::Withdraw { id: 999_999_999 }))
                     .await,
             );
         }
         Op::LogIn => {
-            return formatted(client.access(&access_request_json(&AccessControlRequest::Link)).await);
+            return to_debug_reply(client.access(&access_request_json(&AccessControlRequest::Link)).await);
         }
         // There is no such standby, and an authorised caller gets that error.
         Op::SwitchSites => client.promote("north").await,
@@ -182,36 +186,36 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
 
 /// Sends an operation's dedicated call, if it has one.
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
-pub(super) async fn dedicated_call(
+pub(super) async fn send_dedicated_rpc(
     client: &Client,
     operation: Operation,
-    subject: Subject,
+    subject: RequestTargets,
 ) -> Option<CallReply> {
     use Operation as Op;
     let (account, transfer) =
         (AccountId::new(subject.account(1).into()), TransferId::new(subject.transfer().into()));
     let ledger = LedgerCode::new(subject.ledger);
     match operation {
-        Op::ReadAccounts => formatted(client.position(account).await),
-        Op::ReadTransfers => formatted(client.lookup_transfers(&[transfer]).await),
-        Op::ReadLoans => formatted(client.lookup_loans(&[subject.loan().into()]).await),
+        Op::ReadAccounts => to_debug_reply(client.position(account).await),
+        Op::ReadTransfers => to_debug_reply(client.lookup_transfers(&[transfer]).await),
+        Op::ReadLoans => to_debug_reply(client.lookup_loans(&[subject.loan().into()]).await),
         Op::Search => {
             let search =
                 TransferSearch { ledger: Bounds::only(ledger), limit: 5, ..TransferSearch::default() };
-            formatted(client.search_transfers(&search, &Period::All, "").await)
+            to_debug_reply(client.search_transfers(&search, &Period::All, "").await)
         }
         Op::Export => {
             let request = ExportRequest { period: Period::All, ledgers: vec![ledger], accounts: Vec::new() };
-            formatted(client.export(&request, "").await)
+            to_debug_reply(client.export(&request, "").await)
         }
         Op::ReadFeed => {
             let request = wire::FeedRequest { ledger: Some(subject.ledger), limit: 5, ..Default::default() };
-            formatted(client.feed(request).page().await)
+            to_debug_reply(client.feed(request).page().await)
         }
-        Op::Prove => formatted(client.inclusion(1, transfer, 1).await),
-        Op::ReadSums => formatted(client.trial_balance().await),
-        Op::ReadHeads => formatted(client.heads(0, false).await),
-        Op::ReadProducts => formatted(client.day_end_status().await),
+        Op::Prove => to_debug_reply(client.inclusion(1, transfer, 1).await),
+        Op::ReadSums => to_debug_reply(client.trial_balance().await),
+        Op::ReadHeads => to_debug_reply(client.heads(0, false).await),
+        Op::ReadProducts => to_debug_reply(client.day_end_status().await),
         _other => match file_call(client, operation, subject).await {
             None => match customer_call(client, operation, subject).await {
                 None => cluster_call(client, operation).await,

@@ -6,9 +6,10 @@
 //! and fails the test at the end. A run of [`FULL_COVERAGE_SECONDS_MIN`] also fails if any combination of operation, role,
 //! interface and scope was not covered.
 
-use super::requests::Subject;
+use super::requests::RequestTargets;
 use super::{
-    ExpectedOutcome, HeldRole, Interface, ObservedOutcome, adjust_for_interface, cells, documented_outcome,
+    ExpectedOutcome, Interface, ObservedOutcome, ScopedRoleGrant, adjust_for_interface, cells,
+    documented_outcome,
 };
 use crate::bank::{Bank, CNY, USD};
 
@@ -28,8 +29,8 @@ const FULL_COVERAGE_SECONDS_MIN: u64 = 1_800;
 const USERS: u64 = 12;
 /// The number of requests between role changes, and between withdrawals of all pending proposals, whose
 /// number is limited.
-const REGRANT_EVERY: u64 = 60;
-const WITHDRAW_EVERY: u64 = 400;
+const REQUESTS_PER_ROLE_CHANGE: u64 = 60;
+const REQUESTS_PER_PROPOSAL_CLEANUP: u64 = 400;
 
 /// A seeded random number generator (splitmix64).
 struct Rng(u64);
@@ -52,15 +53,15 @@ impl Rng {
     }
 
     /// Generates one to three roles, each with its own scope.
-    fn roles(&mut self) -> Vec<HeldRole> {
-        let mut roles: Vec<HeldRole> = Vec::new();
+    fn roles(&mut self) -> Vec<ScopedRoleGrant> {
+        let mut roles: Vec<ScopedRoleGrant> = Vec::new();
         for _ in 0..=self.below(3) {
             let ledger = self.choose(&[None, None, Some(CNY), Some(USD)]);
             let product = self.choose(&[None, None, None, Some(102), Some(103)]);
             let up_to = ledger.and_then(|_| self.choose(&[None, Some(5_000), Some(20_000)]));
             let role = self.choose(&Role::ALL);
             roles.retain(|held| held.role != role);
-            roles.push(HeldRole { role, ledger, product, up_to });
+            roles.push(ScopedRoleGrant { role, ledger, product, up_to });
         }
         roles
     }
@@ -89,7 +90,7 @@ enum ScopeKind {
 impl ScopeKind {
     const ALL: [Self; 4] = [Self::Everywhere, Self::ThisCurrency, Self::AnotherCurrency, Self::OneProduct];
 
-    fn of(held: HeldRole, subject: Subject) -> Self {
+    fn of(held: ScopedRoleGrant, subject: RequestTargets) -> Self {
         match (held.ledger, held.product) {
             (Some(ledger), _) if ledger != subject.ledger => Self::AnotherCurrency,
             (_, Some(_)) => Self::OneProduct,
@@ -110,8 +111,8 @@ impl Coverage {
     fn record(
         &mut self,
         (operation, interface): (Operation, Interface),
-        roles: &[HeldRole],
-        subject: Subject,
+        roles: &[ScopedRoleGrant],
+        subject: RequestTargets,
     ) {
         self.interfaces.insert((operation, interface));
         let covered =
@@ -143,11 +144,11 @@ async fn random_requests_under_random_grants_match_the_docs() {
     let (mut rng, seconds) = (Rng(seed), number("FEN_RIGHTS_SECONDS").unwrap_or(DEFAULT_RUN_SECONDS));
     eprintln!("FEN_SEED={seed}");
     let mut bank = Bank::with_nodes(1, 2);
-    bank.with_helpers().await;
+    bank.add_pending_files_and_helpers().await;
     for name in ["sun", "wu"] {
         bank.add_user(name, &[(Role::SecurityOfficer, Scope::default())]).await;
     }
-    let mut users: Vec<(String, Vec<HeldRole>)> = Vec::new();
+    let mut users: Vec<(String, Vec<ScopedRoleGrant>)> = Vec::new();
     for number in 0..USERS {
         let (name, roles) = (format!("random-{number}"), rng.roles());
         let granted: Vec<(Role, Scope)> = roles.iter().map(|held| (held.role, held.scope())).collect();
@@ -168,7 +169,7 @@ async fn random_requests_under_random_grants_match_the_docs() {
         let (operation, interface) = case;
         bank.last_id += 10;
         let amount = rng.choose(&[1, 4_999, 5_000, 5_001, 9_000, 30_000]);
-        let subject = Subject { ledger: rng.choose(&[CNY, USD]), id: bank.last_id, amount };
+        let subject = RequestTargets { ledger: rng.choose(&[CNY, USD]), id: bank.last_id, amount };
         let user_index = rng.index_below(users.len());
         let (name, roles) = users[user_index].clone();
         let Some((observed, response)) = bank.send_as(&name, (operation, subject), interface).await else {
@@ -193,10 +194,10 @@ async fn random_requests_under_random_grants_match_the_docs() {
                  {observed:?}, expected {expected:?}: {response}"
             );
         }
-        if requests.is_multiple_of(WITHDRAW_EVERY) {
-            bank.withdraw_all("sun").await;
+        if requests.is_multiple_of(REQUESTS_PER_PROPOSAL_CLEANUP) {
+            bank.withdraw_all_proposals("sun").await;
         }
-        if requests.is_multiple_of(REGRANT_EVERY) {
+        if requests.is_multiple_of(REQUESTS_PER_ROLE_CHANGE) {
             let (name, roles) = &mut users[user_index];
             *roles = rng.roles();
             bank.regrant(name, roles).await;
@@ -216,7 +217,7 @@ async fn random_requests_under_random_grants_match_the_docs() {
 
 impl Bank {
     /// Withdraws all pending proposals, each as its proposer.
-    async fn withdraw_all(&self, reader: &str) {
+    async fn withdraw_all_proposals(&self, reader: &str) {
         let Ok(AccessReply::Proposals(all)) =
             self.access_request(reader, &AccessControlRequest::Proposals).await
         else {
@@ -233,9 +234,9 @@ impl Bank {
 
     /// Replaces a user's roles with these. One security officer requests the change and the other approves
     /// it.
-    async fn regrant(&self, name: &str, roles: &[HeldRole]) {
+    async fn regrant(&self, name: &str, roles: &[ScopedRoleGrant]) {
         let principal = || name.parse().unwrap();
-        let grant = |held: &HeldRole| AccessCommand::Grant {
+        let grant = |held: &ScopedRoleGrant| AccessCommand::Grant {
             principal: principal(),
             role: held.role,
             scope: held.scope(),

@@ -1,13 +1,13 @@
 //! A request for every operation, for each interface that supports it. **A new operation does not compile
 //! until it has one here**, and is then included in both tests.
 
-use super::super::bank::{CNY, PRODUCT, account_of};
+use super::super::bank::{CNY, PRODUCT, customer_account_id};
 
 use fen_access::Operation;
 
 /// The subject of a request: accounts, a loan, a product and a reservation in one currency.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Subject {
+pub(super) struct RequestTargets {
     pub(super) ledger: u32,
     /// An unused id. The next nine are unused too.
     pub(super) id: u64,
@@ -15,7 +15,7 @@ pub(super) struct Subject {
     pub(super) amount: u64,
 }
 
-impl Subject {
+impl RequestTargets {
     /// Returns an account id. 0 is the bank's own account and 1 to 5 are customer accounts, of which the last
     /// is empty.
     pub(super) fn account(self, number: u64) -> u64 {
@@ -97,7 +97,7 @@ impl OperationRequest {
     }
 
     /// Adds a console form, which carries an id.
-    fn form(self, subject: Subject, path: String, fields: &str) -> Self {
+    fn form(self, subject: RequestTargets, path: String, fields: &str) -> Self {
         let fields = Some(format!("id={:032x}&{fields}", subject.id));
         Self { console: Some(ConsolePage { path, fields, is_search_page: false }), ..self }
     }
@@ -105,7 +105,7 @@ impl OperationRequest {
 
 /// Returns the request for an operation on a takings loan or on security: the table's example with the
 /// subject's account, product and amount. No loan has its id, so the request changes no balance.
-fn microfinance_request(operation: Operation, subject: Subject) -> OperationRequest {
+fn microfinance_request(operation: Operation, subject: RequestTargets) -> OperationRequest {
     let example = fen_book::operations::WriteOperation::from_name(operation.name()).unwrap().spec().example;
     let mut request: serde_json::Value = serde_json::from_str(example).unwrap();
     for (field, value) in request.as_object_mut().unwrap() {
@@ -125,9 +125,9 @@ fn microfinance_request(operation: Operation, subject: Subject) -> OperationRequ
 /// Returns the request for an operation on customer accounts, account agreements or payments.
 #[allow(clippy::too_many_lines, reason = "a few lines for each operation")]
 #[allow(clippy::wildcard_enum_match_arm, reason = "the caller matches exhaustively")]
-fn account_request(operation: Operation, subject: Subject) -> Option<OperationRequest> {
+fn account_request(operation: Operation, subject: RequestTargets) -> Option<OperationRequest> {
     use Operation as Op;
-    let Subject { ledger, id, amount } = subject;
+    let RequestTargets { ledger, id, amount } = subject;
     let (first, second, third) = (subject.account(1), subject.account(2), subject.account(3));
     let major = subject.amount_in_major_units();
     let on_account = |op: &str, extra_fields: &str| {
@@ -193,7 +193,7 @@ fn account_request(operation: Operation, subject: Subject) -> Option<OperationRe
         }
         // Use accounts of one customer; a sweep to another customer counts as a payment.
         Op::SetSweep => {
-            let [own, savings] = [1, 2].map(|number| account_of(subject.account(0), number));
+            let [own, savings] = [1, 2].map(|number| customer_account_id(subject.account(0), number));
             line(format!(
                 "{{\"op\":\"set_sweep\",\"account_id\":\"{own}\",\"to\":\"{savings}\",\"ceiling\":\"100000000\"}}"
             ))
@@ -254,9 +254,9 @@ fn account_request(operation: Operation, subject: Subject) -> Option<OperationRe
 
 /// Returns the request for a loan operation, named as in `fen exec`.
 #[allow(clippy::wildcard_enum_match_arm, reason = "the caller matches exhaustively")]
-fn loan_request(operation: Operation, subject: Subject) -> Option<OperationRequest> {
+fn loan_request(operation: Operation, subject: RequestTargets) -> Option<OperationRequest> {
     use Operation as Op;
-    let Subject { id, amount, .. } = subject;
+    let RequestTargets { id, amount, .. } = subject;
     let (loan, product, account, major) =
         (subject.loan(), subject.product(), subject.account(2), subject.amount_in_major_units());
     let loan_line = |op: &str, extra_fields: &str| {
@@ -313,9 +313,9 @@ fn loan_request(operation: Operation, subject: Subject) -> Option<OperationReque
 
 /// Returns the request for an operation.
 #[allow(clippy::too_many_lines, reason = "a few lines for each operation")]
-pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRequest {
+pub(super) fn request_for(operation: Operation, subject: RequestTargets) -> OperationRequest {
     use Operation as Op;
-    let Subject { ledger, id, .. } = subject;
+    let RequestTargets { ledger, id, .. } = subject;
     let (account, loan, product, transfer) =
         (subject.account(1), subject.loan(), subject.product(), subject.transfer());
     match operation {

@@ -1,9 +1,9 @@
 //! Sends every operation through every interface of two identical banks. In one of them, the node and the CLI
 //! replace each message with its code or id. Error codes, statuses and exit codes must not differ.
 
-use super::HeldRole;
-use super::calls::dedicated_call;
-use super::requests::{Subject, request_for};
+use super::ScopedRoleGrant;
+use super::calls::send_dedicated_rpc;
+use super::requests::{RequestTargets, request_for};
 use crate::bank::{Bank, CNY};
 
 use fen_access::access::Scope;
@@ -11,7 +11,7 @@ use fen_access::{Operation, Role};
 use fen_api::{ErrorCode, with_code};
 use serde_json::Value;
 
-type Variables<'a> = &'a [(&'a str, &'a str)];
+type EnvironmentVariables<'a> = &'a [(&'a str, &'a str)];
 
 /// Collects the statuses and the error codes in a JSON response.
 fn collect_statuses(value: &Value, found: &mut Vec<String>) {
@@ -39,9 +39,9 @@ const INTERFACES: [&str; 6] = ["grpc", "grpc-call", "rest", "rest-page", "consol
 
 /// Sends a request and describes its outcome without any message. Returns `None` if the interface lacks it.
 async fn outcome(
-    (bank, variables): (&Bank, Variables<'_>),
+    (bank, variables): (&Bank, EnvironmentVariables<'_>),
     name: &str,
-    (operation, subject): (Operation, Subject),
+    (operation, subject): (Operation, RequestTargets),
     interface: &str,
 ) -> Option<String> {
     let (request, user) = (request_for(operation, subject), &bank.users[name]);
@@ -59,7 +59,8 @@ async fn outcome(
             Err(error) => error.code.name().to_owned(),
         },
         "grpc-call" => {
-            let call = Box::pin(async { dedicated_call(&user.client, operation, subject).await.transpose() });
+            let call =
+                Box::pin(async { send_dedicated_rpc(&user.client, operation, subject).await.transpose() });
             match with_code(call).await {
                 Ok(response) => response.map(|_text| "accepted".to_owned())?,
                 Err(error) => error.code.name().to_owned(),
@@ -85,9 +86,9 @@ async fn outcome(
 
 /// Sends every operation as a user who may request it and as one who may not. Returns each request with its
 /// outcome, and the text of one rejection.
-async fn run_all(variables: Variables<'_>) -> (Vec<(String, String)>, String) {
+async fn run_all(variables: EnvironmentVariables<'_>) -> (Vec<(String, String)>, String) {
     let mut bank = Bank::with_environment(1, 1, variables);
-    bank.with_helpers().await;
+    bank.add_pending_files_and_helpers().await;
     for role in Role::ALL {
         bank.add_user(role.name(), &[(role, Scope::default())]).await;
     }
@@ -96,18 +97,23 @@ async fn run_all(variables: Variables<'_>) -> (Vec<(String, String)>, String) {
     for role in Role::ALL {
         bank.log_in(role.name()).await;
     }
-    let write_off = request_for(Operation::WriteOff, Subject { ledger: CNY, id: bank.last_id, amount: 1 });
+    let write_off =
+        request_for(Operation::WriteOff, RequestTargets { ledger: CNY, id: bank.last_id, amount: 1 });
     let rejection = bank.users[Role::Submitter.name()].client.execute(&write_off.line).await.unwrap_err();
 
     let mut outcomes = Vec::new();
     for operation in Operation::ALL.iter().copied() {
         for is_allowed in [true, false] {
-            let may = |role: Role| HeldRole { role, ledger: None, product: None, up_to: None }.may(operation);
-            let Some(role) = Role::ALL.into_iter().find(|role| may(*role) == is_allowed) else { continue };
+            let is_permitted_to = |role: Role| {
+                ScopedRoleGrant { role, ledger: None, product: None, up_to: None }.is_permitted_to(operation)
+            };
+            let Some(role) = Role::ALL.into_iter().find(|role| is_permitted_to(*role) == is_allowed) else {
+                continue;
+            };
             // Starting a process is slow, and the CLI reports all denials in one place.
             for interface in INTERFACES.into_iter().filter(|interface| is_allowed || *interface != "cli") {
                 bank.last_id += 10;
-                let request = (operation, Subject { ledger: CNY, id: bank.last_id, amount: 1 });
+                let request = (operation, RequestTargets { ledger: CNY, id: bank.last_id, amount: 1 });
                 if let Some(outcome) = outcome((&bank, variables), role.name(), request, interface).await {
                     outcomes
                         .push((format!("{} as {} via {interface}", operation.name(), role.name()), outcome));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::ops::RangeInclusive;
 
-const EXPIRY_SECONDS_DEFAULT: u32 = 7 * 24 * 3_600;
+const AUTH_EXPIRY_SECONDS_DEFAULT: u32 = 7 * 24 * 3_600;
 
 /// The configuration of card authorisations.
 #[derive(Clone, Default, Debug, Deserialize)]
@@ -21,7 +21,7 @@ pub struct CardsConfig {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct CategoryRule {
-    categories: Vec<Categories>,
+    categories: Vec<MerchantCategoryRange>,
     #[serde(default)]
     deny: bool,
     /// The maximum amount of one transaction, in minor units.
@@ -32,7 +32,7 @@ struct CategoryRule {
 /// A range of merchant category codes.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(try_from = "String")]
-struct Categories(RangeInclusive<u16>);
+struct MerchantCategoryRange(RangeInclusive<u16>);
 
 /// Parses a merchant category code of ISO 18245.
 pub(super) fn parse_merchant_category(text: &str) -> Option<u16> {
@@ -41,18 +41,18 @@ pub(super) fn parse_merchant_category(text: &str) -> Option<u16> {
 
 #[derive(Debug, thiserror::Error)]
 #[error("`{text}` is not a merchant category such as \"5411\" or a range such as \"5812-5814\"")]
-struct CategoriesError {
+struct MerchantCategoryRangeError {
     text: String,
 }
 
-impl TryFrom<String> for Categories {
-    type Error = CategoriesError;
+impl TryFrom<String> for MerchantCategoryRange {
+    type Error = MerchantCategoryRangeError;
 
-    fn try_from(text: String) -> Result<Self, CategoriesError> {
+    fn try_from(text: String) -> Result<Self, MerchantCategoryRangeError> {
         let (first, last) = text.split_once('-').unwrap_or((&text, &text));
         match (parse_merchant_category(first), parse_merchant_category(last)) {
             (Some(first), Some(last)) if first <= last => Ok(Self(first..=last)),
-            _ => Err(CategoriesError { text }),
+            _ => Err(MerchantCategoryRangeError { text }),
         }
     }
 }
@@ -90,7 +90,7 @@ impl CardsConfig {
         CardTerms {
             is_allowed: programme == ProgrammeId::default() || rule.is_some_and(|rule| !rule.deny),
             transaction_max: rule.and_then(|rule| rule.transaction_max),
-            expiry_seconds: expiry.map_or(EXPIRY_SECONDS_DEFAULT, NonZeroU32::get),
+            expiry_seconds: expiry.map_or(AUTH_EXPIRY_SECONDS_DEFAULT, NonZeroU32::get),
         }
     }
 }

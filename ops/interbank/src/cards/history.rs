@@ -13,19 +13,19 @@
 use super::api::ApiError;
 use super::config::CardsConfig;
 use super::message::{CardMessage, CardMessageKind};
-use super::registry::{BankCardAccounts, CONFLICT_ATTEMPTS_MAX, CardState, contention_error};
+use super::registry::{BankCardAccounts, CardState, WRITE_CONFLICT_ATTEMPTS_MAX, contention_error};
 use super::token::check_identifier;
-use super::transaction::{CardStep, CardTransaction, Decline, StepPlan};
+use super::transaction::{CardPostingPlan, CardStep, CardTransaction, DeclineReason};
 use crate::record_log::{
-    AppendOutcome, RecordLedger, RecordLog, account_customer_number, hash_fields, split_high_low,
+    AppendOutcome, RecordLog, RecordLogLedger, account_customer_number, hash_fields, split_high_low,
 };
 use fen_book::{Amount, CreateTransferStatus as Status, TimeoutSeconds, Transfer, TransferFlags, TransferId};
 
-const STEP_RECORD_CODE: u16 = 9_701;
+const CARD_STEP_RECORD_CODE: u16 = 9_701;
 const PURCHASE_CODE: u16 = 9_702;
 const REFUND_CODE: u16 = 9_703;
 const FINAL_MESSAGE_BIT: u8 = 128;
-const NO_CATEGORY: u16 = u16::MAX;
+const NO_MERCHANT_CATEGORY: u16 = u16::MAX;
 
 fn swap_debit_and_credit(transfer: &Transfer) -> Transfer {
     Transfer {
@@ -37,14 +37,14 @@ fn swap_debit_and_credit(transfer: &Transfer) -> Transfer {
 
 fn encode(card: &CardState, step: &CardStep) -> Transfer {
     let message = step.message;
-    let [high, low] = message.category.unwrap_or(NO_CATEGORY).to_be_bytes();
+    let [high, low] = message.category.unwrap_or(NO_MERCHANT_CATEGORY).to_be_bytes();
     let kind = message.kind as u8 | if message.is_final { FINAL_MESSAGE_BIT } else { 0 };
     let record = Transfer {
         amount: Amount::new(step.suspense),
         user_data_128: u128::from(message.key) << 64 | message.amount,
         user_data_64: split_high_low(step.reserved).1,
         user_data_32: u32::from_be_bytes([step.decline.map_or(0, |decline| decline as u8), kind, high, low]),
-        ..card.zero_amount_transfer(STEP_RECORD_CODE)
+        ..card.zero_amount_transfer(CARD_STEP_RECORD_CODE)
     };
     if message.kind == CardMessageKind::Refund { swap_debit_and_credit(&record) } else { record }
 }
@@ -56,34 +56,34 @@ fn decode(record: &Transfer) -> Option<CardStep> {
         key,
         kind: CardMessageKind::ALL.into_iter().find(|known| *known as u8 == kind & !FINAL_MESSAGE_BIT)?,
         amount: amount.into(),
-        category: Some(u16::from_be_bytes([high, low])).filter(|category| *category != NO_CATEGORY),
+        category: Some(u16::from_be_bytes([high, low])).filter(|category| *category != NO_MERCHANT_CATEGORY),
         is_final: kind & FINAL_MESSAGE_BIT != 0,
     };
     let decline = match decline {
         0 => None,
-        number => Some(Decline::ALL.into_iter().find(|known| *known as u8 == number)?),
+        number => Some(DeclineReason::ALL.into_iter().find(|known| *known as u8 == number)?),
     };
     Some(CardStep { message, decline, reserved: record.user_data_64.into(), suspense: record.amount.get() })
 }
 
 /// A step and the state that it led to.
-pub(super) type StepAndState = (CardStep, CardTransaction);
+pub(super) type CardStepAndState = (CardStep, CardTransaction);
 
 /// The events of one card transaction that have been read from or written to the ledger so far.
-pub(super) struct TransactionHistory<'a> {
-    ledger: &'a dyn RecordLedger,
+pub(super) struct CardTransactionHistory<'a> {
+    ledger: &'a dyn RecordLogLedger,
     card: CardState,
     /// The hash of the card and the transaction's id. It is the `user_data_128` of the cardholder's transfers.
     pub(super) reference: u128,
     log: RecordLog,
-    pub(super) entries: Vec<StepAndState>,
+    pub(super) entries: Vec<CardStepAndState>,
     /// The id of the latest reservation.
     pub(super) reservation: TransferId,
 }
 
-impl<'a> TransactionHistory<'a> {
+impl<'a> CardTransactionHistory<'a> {
     pub(super) fn load(
-        ledger: &'a dyn RecordLedger,
+        ledger: &'a dyn RecordLogLedger,
         card: CardState,
         transaction: &str,
     ) -> Result<Self, ApiError> {
@@ -114,7 +114,7 @@ impl<'a> TransactionHistory<'a> {
         if step.reserved != state.reserved {
             self.reservation = self.next_transfer_id(&step, b"reserve");
         }
-        self.entries.push((step, state.after_step(&step)));
+        self.entries.push((step, state.apply_card_step(&step)));
     }
 
     /// Returns the id of a transfer of the next step. A rejection consumes the id, so each plan has ids of its own.
@@ -130,7 +130,7 @@ impl<'a> TransactionHistory<'a> {
     }
 
     /// Returns the transfers on the cardholder's account. A reservation cannot change, so it is resolved and replaced.
-    fn build_cardholder_transfers(&self, plan: &StepPlan, expiry_seconds: u32) -> Vec<Transfer> {
+    fn build_cardholder_transfers(&self, plan: &CardPostingPlan, expiry_seconds: u32) -> Vec<Transfer> {
         let (step, reserved) = (&plan.step, self.current_state().reserved);
         let is_refund = step.message.kind == CardMessageKind::Refund;
         let transfer = |purpose: &[u8], amount: u128, flags: TransferFlags| Transfer {
@@ -178,7 +178,7 @@ impl<'a> TransactionHistory<'a> {
     fn try_append_step(&mut self, message: CardMessage, config: &CardsConfig) -> Result<bool, ApiError> {
         let state = self.current_state();
         let terms = config.terms_for_category(self.card.programme, message.category.or(state.category));
-        for plan in state.candidate_plans(message, terms, self.card.is_blocked) {
+        for plan in state.candidate_posting_plans(message, terms, self.card.is_blocked) {
             let mut appended =
                 self.append(plan.step, &self.build_cardholder_transfers(&plan, terms.expiry_seconds))?;
             if let AppendOutcome::Rejected(status) = appended {
@@ -203,7 +203,9 @@ impl<'a> TransactionHistory<'a> {
                     continue;
                 }
                 appended = self.append(
-                    state.record_only_plan(message, Some(Decline::from_transfer_status(status))).step,
+                    state
+                        .plan_without_postings(message, Some(DeclineReason::from_transfer_status(status)))
+                        .step,
                     &[],
                 )?;
             }
@@ -218,9 +220,9 @@ impl<'a> TransactionHistory<'a> {
         &mut self,
         message: CardMessage,
         config: &CardsConfig,
-    ) -> Result<(StepAndState, bool), ApiError> {
+    ) -> Result<(CardStepAndState, bool), ApiError> {
         let mut is_new = false;
-        for _ in 0..CONFLICT_ATTEMPTS_MAX {
+        for _ in 0..WRITE_CONFLICT_ATTEMPTS_MAX {
             match self.entries.iter().find(|(step, _)| step.message.key == message.key) {
                 Some(entry) if entry.0.message == message => return Ok((*entry, !is_new)),
                 Some(_) => {

@@ -63,7 +63,7 @@ impl CardMessage {
 /// The body of `POST /v1/cards/messages`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct MessageRequest {
+pub(super) struct CardMessageRequest {
     id: String,
     #[serde(rename = "type")]
     kind: CardMessageKind,
@@ -93,7 +93,7 @@ pub(super) fn format_amount(amount: u128, currency: Currency) -> String {
     if decimals == 0 { amount.to_string() } else { format!("{}.{:0decimals$}", amount / unit, amount % unit) }
 }
 
-impl MessageRequest {
+impl CardMessageRequest {
     pub(super) fn parse_card_token(&self) -> Result<CardToken, ApiError> {
         CardToken::parse(&self.card)
     }

@@ -8,7 +8,7 @@ use super::api::ApiError;
 use super::config::ProgrammeId;
 use super::token::CardToken;
 use crate::record_log::{
-    AppendOutcome, RecordLedger, RecordLog, account_customer_number, hash_fields, split_high_low,
+    AppendOutcome, RecordLog, RecordLogLedger, account_customer_number, hash_fields, split_high_low,
 };
 use crate::store::lock_ignoring_poison;
 use fen_book::{Account, AccountFlags, AccountId, Code, CreateAccountStatus, LedgerCode, Transfer};
@@ -23,7 +23,7 @@ const SUSPENSE_ACCOUNT_CODE: u16 = 9_701;
 /// The number of cached registrations at which the cache is cleared.
 const CACHED_CARDS_MAX: usize = 1_000_000;
 /// The number of conflicts with other writers after which a request fails.
-pub(super) const CONFLICT_ATTEMPTS_MAX: usize = 64;
+pub(super) const WRITE_CONFLICT_ATTEMPTS_MAX: usize = 64;
 
 /// The bank's two card accounts in one currency. Every shard holds a part of each.
 #[derive(Clone, Copy, Debug)]
@@ -90,7 +90,7 @@ fn unknown_card_error() -> ApiError {
 }
 
 impl CardState {
-    fn status_log(&self) -> RecordLog {
+    fn card_status_log(&self) -> RecordLog {
         RecordLog::new(
             hash_fields(&[b"status", &self.token.0.to_be_bytes()]),
             account_customer_number(self.account.get()),
@@ -122,12 +122,12 @@ impl CardState {
 
 /// The registered cards.
 pub(super) struct CardRegistry {
-    pub(super) ledger: Arc<dyn RecordLedger>,
+    pub(super) ledger: Arc<dyn RecordLogLedger>,
     registrations: Mutex<HashMap<u128, CardState>>,
 }
 
 impl CardRegistry {
-    pub(super) fn new(ledger: Arc<dyn RecordLedger>) -> Self {
+    pub(super) fn new(ledger: Arc<dyn RecordLogLedger>) -> Self {
         Self { ledger, registrations: Mutex::default() }
     }
 
@@ -153,7 +153,7 @@ impl CardRegistry {
     /// Returns a card, and the end of its status log.
     fn read(&self, token: CardToken) -> Result<(CardState, RecordLog), ApiError> {
         let card = self.find_registration(token)?.ok_or_else(unknown_card_error)?;
-        let mut log = card.status_log();
+        let mut log = card.card_status_log();
         let is_blocked =
             log.read_from_single_shard(&*self.ledger)?.last().is_some_and(|record| record.user_data_32 != 0);
         Ok((CardState { is_blocked, ..card }, log))
@@ -199,7 +199,7 @@ impl CardRegistry {
     }
 
     pub(super) fn set_blocked(&self, token: CardToken, is_blocked: bool) -> Result<CardState, ApiError> {
-        for _ in 0..CONFLICT_ATTEMPTS_MAX {
+        for _ in 0..WRITE_CONFLICT_ATTEMPTS_MAX {
             let (card, mut log) = self.read(token)?;
             let record =
                 Transfer { user_data_32: is_blocked.into(), ..card.zero_amount_transfer(CARD_RECORD_CODE) };

@@ -2,7 +2,7 @@
 
 use super::registry::BankCardAccounts;
 use super::{ApiRequest, CardService};
-use crate::record_log::RecordLedger;
+use crate::record_log::RecordLogLedger;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, LedgerCode, Reply, Timestamp, Transfer, TransferId,
 };
@@ -46,7 +46,7 @@ struct FaultyConnection {
     overtaking_responses: Mutex<Vec<Value>>,
 }
 
-impl RecordLedger for FaultyConnection {
+impl RecordLogLedger for FaultyConnection {
     fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError> {
         <dyn Connection>::transfers(self, ids)
     }
@@ -88,16 +88,16 @@ impl Connection for FaultyConnection {
 
 /// Sends a request to a new instance, so that no test can rely on an instance's memory.
 fn send_to_new_instance(
-    ledger: Arc<dyn RecordLedger>,
+    ledger: Arc<dyn RecordLogLedger>,
     method: &str,
     path: &str,
     body: &Value,
 ) -> (u16, Value) {
-    static PARSED: std::sync::LazyLock<super::CardsConfig> =
+    static PARSED_TEST_CONFIG: std::sync::LazyLock<super::CardsConfig> =
         std::sync::LazyLock::new(|| toml::from_str(TEST_CONFIG_TOML).unwrap());
     let (path, body) = (format!("/v1/cards{path}"), body.to_string());
     let request = ApiRequest { method, path: &path, body: body.as_bytes(), caller: "processor" };
-    CardService::new(&PARSED, ledger).handle_request(&request).unwrap()
+    CardService::new(&PARSED_TEST_CONFIG, ledger).handle_request(&request).unwrap()
 }
 
 /// Returns a message. The amount is in whole euros, and zero omits it.

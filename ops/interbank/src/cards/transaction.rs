@@ -11,7 +11,7 @@ use serde::Serialize;
 /// The reason for declining a request. The numbers are stored in the ledger.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Decline {
+pub(super) enum DeclineReason {
     InsufficientFunds = 1,
     CardBlocked = 2,
     CategoryNotAllowed = 3,
@@ -23,7 +23,7 @@ pub(super) enum Decline {
     DoNotHonour = 8,
 }
 
-impl Decline {
+impl DeclineReason {
     pub(super) const ALL: [Self; 8] = [
         Self::InsufficientFunds,
         Self::CardBlocked,
@@ -37,7 +37,7 @@ impl Decline {
 
     /// Classifies the ledger's rejection of a reservation.
     pub(super) fn from_transfer_status(status: Status) -> Self {
-        const LIMIT_STATUSES: [Status; 7] = [
+        const LIMIT_EXCEEDED_STATUSES: [Status; 7] = [
             Status::ExceedsPaymentMax,
             Status::ExceedsDayMax,
             Status::ExceedsTotalMax,
@@ -48,7 +48,7 @@ impl Decline {
         ];
         if matches!(status, Status::ExceedsCredits | Status::ExceedsHolds) {
             Self::InsufficientFunds
-        } else if LIMIT_STATUSES.contains(&status) {
+        } else if LIMIT_EXCEEDED_STATUSES.contains(&status) {
             Self::ExceedsLimit
         } else if status == Status::IdAlreadyFailed {
             Self::DoNotHonour
@@ -62,7 +62,7 @@ impl Decline {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct CardStep {
     pub(super) message: CardMessage,
-    pub(super) decline: Option<Decline>,
+    pub(super) decline: Option<DeclineReason>,
     /// The amount of the reservation afterwards.
     pub(super) reserved: u128,
     /// The part of a capture or refund that goes to the suspense account instead of the cardholder's.
@@ -71,7 +71,7 @@ pub(super) struct CardStep {
 
 /// One way to execute a message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct StepPlan {
+pub(super) struct CardPostingPlan {
     pub(super) step: CardStep,
     /// The amount that is posted from the reservation.
     pub(super) posted: u128,
@@ -98,7 +98,7 @@ pub(super) struct CardTransaction {
 }
 
 impl CardTransaction {
-    pub(super) fn after_step(mut self, step: &CardStep) -> Self {
+    pub(super) fn apply_card_step(mut self, step: &CardStep) -> Self {
         let CardMessage { kind, amount, category, is_final, .. } = step.message;
         if step.decline.is_some() {
             return self;
@@ -128,8 +128,12 @@ impl CardTransaction {
     }
 
     /// Returns the plan that records a message and moves nothing.
-    pub(super) fn record_only_plan(&self, message: CardMessage, decline: Option<Decline>) -> StepPlan {
-        StepPlan {
+    pub(super) fn plan_without_postings(
+        &self,
+        message: CardMessage,
+        decline: Option<DeclineReason>,
+    ) -> CardPostingPlan {
+        CardPostingPlan {
             step: CardStep { message, decline, reserved: self.reserved, suspense: 0 },
             posted: 0,
             direct: 0,
@@ -138,16 +142,16 @@ impl CardTransaction {
 
     /// Returns the plans for executing a message, best first. Each is tried if the ledger rejects the previous one. An
     /// authorisation or increment has one plan, and is declined if the ledger rejects it.
-    pub(super) fn candidate_plans(
+    pub(super) fn candidate_posting_plans(
         &self,
         message: CardMessage,
         terms: CardTerms,
         is_blocked: bool,
-    ) -> Vec<StepPlan> {
+    ) -> Vec<CardPostingPlan> {
         let amount = message.amount;
-        let unchanged = self.record_only_plan(message, None);
-        let next = self.after_step(&unchanged.step);
-        let plan = |reserved, posted, direct, suspense| StepPlan {
+        let unchanged = self.plan_without_postings(message, None);
+        let next = self.apply_card_step(&unchanged.step);
+        let plan = |reserved, posted, direct, suspense| CardPostingPlan {
             step: CardStep { reserved, suspense, ..unchanged.step },
             posted,
             direct,
@@ -156,17 +160,17 @@ impl CardTransaction {
             CardMessageKind::Authorise | CardMessageKind::Increment => {
                 let limit = terms.transaction_max.map_or(AMOUNT_MAX, |limit| AMOUNT_MAX.min(limit.into()));
                 let checks = [
-                    (self.is_closed, Decline::TransactionClosed),
+                    (self.is_closed, DeclineReason::TransactionClosed),
                     (
                         self.is_authorised && message.kind == CardMessageKind::Authorise,
-                        Decline::AlreadyAuthorised,
+                        DeclineReason::AlreadyAuthorised,
                     ),
-                    (is_blocked, Decline::CardBlocked),
-                    (!terms.is_allowed, Decline::CategoryNotAllowed),
-                    (next.approved.saturating_sub(next.reversed) > limit, Decline::ExceedsLimit),
+                    (is_blocked, DeclineReason::CardBlocked),
+                    (!terms.is_allowed, DeclineReason::CategoryNotAllowed),
+                    (next.approved.saturating_sub(next.reversed) > limit, DeclineReason::ExceedsLimit),
                 ];
                 vec![match checks.into_iter().find(|(fails, _)| *fails) {
-                    Some((_, decline)) => self.record_only_plan(message, Some(decline)),
+                    Some((_, decline)) => self.plan_without_postings(message, Some(decline)),
                     None => plan(next.capturable_amount(), 0, 0, 0),
                 }]
             }

@@ -24,7 +24,7 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// The message that a transaction came in.
 #[derive(Clone, Copy)]
-pub(super) struct MessageSource<'a> {
+pub(super) struct InboundMessageRef<'a> {
     pub(super) id: &'a str,
     pub(super) hash: &'a str,
     pub(super) created_ms: i64,
@@ -41,7 +41,7 @@ pub(super) fn transaction_key(payment: &PaymentRecord) -> Vec<u8> {
 
 /// Returns the write that lets later messages find an incoming payment by its transaction id.
 pub(super) fn transaction_index_write(payment: &PaymentRecord) -> StoreWrite {
-    StoreTable::TransactionIds.put_write(&transaction_key(payment), Vec::new())
+    StoreTable::TransactionIds.build_put(&transaction_key(payment), Vec::new())
 }
 
 /// Returns a key that sorts the newest first.
@@ -56,8 +56,8 @@ impl PaymentEngine {
         let hash = ids::sha256_hex(&bytes);
         // Commits are ordered, so whatever the processing stores or sends follows the message.
         let commit = self.store.commit(vec![
-            StoreTable::Messages.put_write(hash.as_bytes(), bytes.to_vec()),
-            StoreTable::Inbox.put_write(hash.as_bytes(), Vec::new()),
+            StoreTable::Messages.build_put(hash.as_bytes(), bytes.to_vec()),
+            StoreTable::Inbox.build_put(hash.as_bytes(), Vec::new()),
         ]);
         self.counters.received.fetch_add(1, Ordering::Relaxed);
         self.spawn_inbound_processing(hash, bytes, permit);
@@ -96,7 +96,8 @@ impl PaymentEngine {
             Ok(message) => message,
             Err(error) => return self.reject_unreadable_message(hash, &error).await,
         };
-        let source = MessageSource { id: &message.id, hash, created_ms: message.created.as_millisecond() };
+        let source =
+            InboundMessageRef { id: &message.id, hash, created_ms: message.created.as_millisecond() };
         let work: Vec<EngineFuture<'_>> = match &message.body {
             IsoMessageBody::Transfers(items) => {
                 items.iter().map(|item| self.handle_incoming_transfer(source, item)).collect()
@@ -104,7 +105,9 @@ impl PaymentEngine {
             IsoMessageBody::Statuses(items) => {
                 items.iter().map(|item| self.handle_transaction_status(source, item)).collect()
             }
-            IsoMessageBody::Returns(items) => items.iter().map(|item| self.on_return(source, item)).collect(),
+            IsoMessageBody::Returns(items) => {
+                items.iter().map(|item| self.on_payment_return(source, item)).collect()
+            }
             IsoMessageBody::StatusRequests(items) => {
                 items.iter().map(|item| self.on_status_request(source, item)).collect()
             }
@@ -116,7 +119,7 @@ impl PaymentEngine {
                 items.iter().map(|item| self.on_statement(source, item)).collect()
             }
             IsoMessageBody::Notifications(items) => {
-                items.iter().map(|item| self.on_notification(source, item)).collect()
+                items.iter().map(|item| self.on_debit_credit_notification(source, item)).collect()
             }
             IsoMessageBody::Rejection(rejection) => {
                 vec![self.on_message_rejected(source, &rejection.reference, Some(&rejection.reason))]
@@ -131,7 +134,7 @@ impl PaymentEngine {
         let entry =
             json!({"at": timestamp_from_ms(now).to_string(), "message": hash, "code": code, "text": text});
         let write = StoreTable::RejectedMessages
-            .put_write(&newest_first_key(now, hash), entry.to_string().into_bytes());
+            .build_put(&newest_first_key(now, hash), entry.to_string().into_bytes());
         self.store.commit(vec![write]);
         self.counters.rejected_messages.fetch_add(1, Ordering::Relaxed);
     }
@@ -197,7 +200,7 @@ impl PaymentEngine {
 
     fn handle_transaction_status<'a>(
         &'a self,
-        source: MessageSource<'a>,
+        source: InboundMessageRef<'a>,
         status: &'a iso::Status,
     ) -> EngineFuture<'a> {
         use PaymentKind::{Incoming, IncomingReturn, Outgoing, OutgoingReturn};
@@ -284,7 +287,7 @@ impl PaymentEngine {
     /// waits for the response to a status request.
     fn on_message_rejected<'a>(
         &'a self,
-        source: MessageSource<'a>,
+        source: InboundMessageRef<'a>,
         message_id: &'a str,
         reason: Option<&'a iso::Reason>,
     ) -> EngineFuture<'a> {
@@ -307,7 +310,7 @@ impl PaymentEngine {
 
     fn on_status_request<'a>(
         &'a self,
-        source: MessageSource<'a>,
+        source: InboundMessageRef<'a>,
         request: &'a iso::StatusRequest,
     ) -> EngineFuture<'a> {
         Box::pin(async move {

@@ -1,6 +1,6 @@
 //! Incoming credit transfers: the decision to accept one, and where its money goes.
 
-use super::inbound::{MessageSource, transaction_index_write};
+use super::inbound::{InboundMessageRef, transaction_index_write};
 use super::{EngineFuture, PaymentEngine, compose};
 use crate::config::normalize_bank_id;
 use crate::error::InterbankError;
@@ -12,7 +12,7 @@ use crate::scheme;
 use fen_payments::values;
 
 /// The number of duplicate messages that a payment remembers.
-const REMEMBERED_DUPLICATES_MAX: usize = 32;
+const TRACKED_DUPLICATE_MESSAGES_MAX: usize = 32;
 
 /// Returns the loan that a payment quotes: `LOAN` and the loan's id in the reference or the remittance
 /// information, or the id alone as the reference.
@@ -32,7 +32,7 @@ fn referenced_loan_id(terms: &PaymentTerms) -> Option<u128> {
 impl PaymentEngine {
     pub(super) fn handle_incoming_transfer<'a>(
         &'a self,
-        source: MessageSource<'a>,
+        source: InboundMessageRef<'a>,
         transfer: &'a iso::Transfer,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
@@ -47,7 +47,7 @@ impl PaymentEngine {
                 } else {
                     let duplicates = &mut edit.payment.follow_up.duplicates;
                     if edit.payment.references.message_id != source.id
-                        && duplicates.len() < REMEMBERED_DUPLICATES_MAX
+                        && duplicates.len() < TRACKED_DUPLICATE_MESSAGES_MAX
                     {
                         duplicates.push(source.id.to_owned());
                     }
@@ -82,7 +82,11 @@ impl PaymentEngine {
         })
     }
 
-    fn build_incoming_payment(&self, source: MessageSource<'_>, transfer: &iso::Transfer) -> PaymentRecord {
+    fn build_incoming_payment(
+        &self,
+        source: InboundMessageRef<'_>,
+        transfer: &iso::Transfer,
+    ) -> PaymentRecord {
         let (clearing_house, bank) =
             (normalize_bank_id(&self.rules.clearing_house), normalize_bank_id(transfer.debtor.agent.id()));
         let id = PaymentId::for_incoming_transfer(clearing_house, bank, &transfer.transaction_id);
@@ -141,7 +145,7 @@ impl PaymentEngine {
         };
         if let Some(loan) = referenced_loan_id(&payment.terms) {
             // A loan reference in the payment's text must not divert the payment from one customer to another.
-            let facts = self.ledger.fetch_loan_facts(loan).await?;
+            let facts = self.ledger.fetch_loan_payment_details(loan).await?;
             if let Some(facts) =
                 facts.filter(|facts| facts.is_repayable && [facts.account, suspense].contains(&account))
             {
@@ -152,8 +156,8 @@ impl PaymentEngine {
         payment.account = account.get();
         let (verdict, reason) = self.screen_parties(payment)?;
         // A scheme that screens only customers expects the payee to have the money at once.
-        let may_hold =
-            self.rules.profile.is_batch() || self.rules.profile.screening == scheme::Screening::Payments;
+        let may_hold = self.rules.profile.is_batch_scheme()
+            || self.rules.profile.screening == scheme::Screening::Payments;
         if verdict == PaymentEvent::Refused || (verdict == PaymentEvent::Hold && !may_hold) {
             return Ok(reason);
         }

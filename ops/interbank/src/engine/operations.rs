@@ -6,11 +6,11 @@ use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::iso::reason;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase};
-use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, ProposedOutcome, RecallStatus};
+use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, ProposedInDoubtOutcome, RecallStatus};
 use fen_payments::values;
 use serde::Deserialize;
 
-const EVIDENCE_BYTES_MAX: usize = 1_000;
+const RESOLUTION_EVIDENCE_BYTES_MAX: usize = 1_000;
 
 /// The parameters of an operation.
 #[derive(Default, Debug, Deserialize)]
@@ -133,8 +133,10 @@ impl PaymentEngine {
             "rejected" => (false, PaymentEvent::Rejected),
             _ => return Err(InterbankError::invalid("outcome", "expected settled or rejected")),
         };
-        let evidence =
-            request.evidence.as_deref().filter(|text| (1..=EVIDENCE_BYTES_MAX).contains(&text.trim().len()));
+        let evidence = request
+            .evidence
+            .as_deref()
+            .filter(|text| (1..=RESOLUTION_EVIDENCE_BYTES_MAX).contains(&text.trim().len()));
         let evidence =
             evidence.ok_or_else(|| InterbankError::invalid("evidence", "expected 1 to 1,000 bytes"))?;
         let payment = &mut edit.payment;
@@ -153,7 +155,7 @@ impl PaymentEngine {
                 "{user} proposes the outcome '{outcome}', for a second user to confirm: {}",
                 evidence.trim()
             ));
-            payment.follow_up.proposal = Some(ProposedOutcome { is_settled, by: user.to_owned() });
+            payment.follow_up.proposal = Some(ProposedInDoubtOutcome { is_settled, by: user.to_owned() });
         }
         Ok(())
     }
@@ -171,7 +173,7 @@ impl PaymentEngine {
             }
             (None, Some(loan)) => {
                 let loan = values::parse_id(loan).unwrap_or_default();
-                let facts = self.ledger.fetch_loan_facts(loan).await?;
+                let facts = self.ledger.fetch_loan_payment_details(loan).await?;
                 (facts.map(|facts| facts.account), Some(loan))
             }
             _ => return Err(InterbankError::Invalid("give either an account or a loan".to_owned())),

@@ -33,7 +33,7 @@ pub(crate) struct OrderRequest {
 /// Normalises an IBAN as people write it: removes spaces and converts it to upper case.
 pub(super) fn normalize_account_number(text: &str) -> String {
     let compact = text.split_whitespace().collect::<String>().to_ascii_uppercase();
-    if values::iban_account(&compact).is_ok() { compact } else { text.trim().to_owned() }
+    if values::account_id_from_iban(&compact).is_ok() { compact } else { text.trim().to_owned() }
 }
 
 impl PaymentEngine {
@@ -72,9 +72,9 @@ impl PaymentEngine {
             let conflict = "DU01: a file with this initiator and message id had different content";
             return Err(InterbankError::Conflict(conflict.to_owned()));
         }
-        let message = StoreTable::Messages.put_write(hash.as_bytes(), content.to_vec());
+        let message = StoreTable::Messages.build_put(hash.as_bytes(), content.to_vec());
         self.store
-            .commit(vec![message, StoreTable::Settings.put_write(key.as_bytes(), hash.into_bytes())])
+            .commit(vec![message, StoreTable::Settings.build_put(key.as_bytes(), hash.into_bytes())])
             .wait_until_durable()
             .await
     }
@@ -85,7 +85,11 @@ impl PaymentEngine {
         edit: &mut PaymentEdit<'_>,
     ) -> Result<(), InterbankError> {
         let Some(limit) = self.rules.position_limit else { return Ok(()) };
-        if !self.position.try_admit(&self.ledger, edit.payment.id, edit.payment.terms.amount, limit).await? {
+        if !self
+            .position
+            .try_admit_payment(&self.ledger, edit.payment.id, edit.payment.terms.amount, limit)
+            .await?
+        {
             let text = "the settlement position would exceed its limit";
             edit.payment.reason = Some(PaymentReason::new(reason::SETTLEMENT_LIMIT_EXCEEDED, text));
             edit.payment.add_history_line(format!("Rejected: {text}"));
@@ -121,7 +125,8 @@ impl PaymentEngine {
             .map(|text| values::parse_id(text).ok_or_else(|| invalid("loan", "not an id")));
         let loan = loan.transpose()?;
         if let Some(loan) = loan {
-            let facts = self.ledger.fetch_loan_facts(loan).await?.filter(|facts| facts.account == account);
+            let facts =
+                self.ledger.fetch_loan_payment_details(loan).await?.filter(|facts| facts.account == account);
             let facts =
                 facts.ok_or_else(|| invalid("loan", "no such loan was disbursed to the debtor's account"))?;
             if *amount.get_or_insert(facts.drawn) > facts.drawn {

@@ -3,7 +3,7 @@
 //! A booked entry is proof of settlement, so it resolves a payment in doubt. A statement (camt.053) is checked in both
 //! directions: each entry must be a posted payment, and each posted payment must be an entry.
 
-use super::inbound::{MessageSource, newest_first_key};
+use super::inbound::{InboundMessageRef, newest_first_key};
 use super::{EngineFuture, PaymentEngine, run_concurrently};
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
@@ -23,7 +23,7 @@ const BALANCE_READ_ATTEMPTS: u32 = 4;
 const BALANCE_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// The result of checking one entry.
-enum EntryMatch {
+enum StatementEntryMatch {
     Payment(PaymentId),
     Difference(&'static str, Option<PaymentId>),
     /// Not booked, or not a payment: for example a liquidity transfer, which the balance covers.
@@ -31,9 +31,9 @@ enum EntryMatch {
 }
 
 impl PaymentEngine {
-    pub(super) fn on_notification<'a>(
+    pub(super) fn on_debit_credit_notification<'a>(
         &'a self,
-        source: MessageSource<'a>,
+        source: InboundMessageRef<'a>,
         notice: &'a iso::Statement,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
@@ -42,7 +42,7 @@ impl PaymentEngine {
             )
             .await
             {
-                if let EntryMatch::Difference(kind, _) = result? {
+                if let StatementEntryMatch::Difference(kind, _) = result? {
                     self.record_rejected_message(
                         source.hash,
                         kind,
@@ -57,13 +57,13 @@ impl PaymentEngine {
     /// Matches an entry, settles its payment if that was outstanding, and records the statement that lists it.
     fn reconcile_entry<'a>(
         &'a self,
-        source: MessageSource<'a>,
+        source: InboundMessageRef<'a>,
         entry: &'a iso::Entry,
         statement: Option<&'a str>,
-    ) -> EngineFuture<'a, EntryMatch> {
+    ) -> EngineFuture<'a, StatementEntryMatch> {
         Box::pin(async move {
             if !entry.is_booked || (entry.transaction_id.is_none() && entry.message_id.is_none()) {
-                return Ok(EntryMatch::Other);
+                return Ok(StatementEntryMatch::Other);
             }
             let original = iso::OriginalReference {
                 message_id: entry.message_id.clone().unwrap_or_default(),
@@ -77,9 +77,9 @@ impl PaymentEngine {
                 [PaymentKind::Outgoing, PaymentKind::OutgoingReturn]
             };
             let Some(payment) = self.find_referenced_payment(&original, &kinds)? else {
-                return Ok(EntryMatch::Difference("unknown_entry", None));
+                return Ok(StatementEntryMatch::Difference("unknown_entry", None));
             };
-            let difference = |kind| Ok(EntryMatch::Difference(kind, Some(payment.id)));
+            let difference = |kind| Ok(StatementEntryMatch::Difference(kind, Some(payment.id)));
             if payment.currency_amount() != entry.amount {
                 return difference("amount_differs");
             }
@@ -110,13 +110,13 @@ impl PaymentEngine {
                 }
                 (Some(_) | None, _) => {}
             }
-            Ok(EntryMatch::Payment(payment.id))
+            Ok(StatementEntryMatch::Payment(payment.id))
         })
     }
 
     pub(super) fn on_statement<'a>(
         &'a self,
-        source: MessageSource<'a>,
+        source: InboundMessageRef<'a>,
         statement: &'a iso::Statement,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
@@ -127,10 +127,10 @@ impl PaymentEngine {
                 .map(|entry| self.reconcile_entry(source, entry, Some(&statement.id)));
             for (entry, result) in statement.entries.iter().zip(run_concurrently(work.collect()).await) {
                 let (kind, payment) = match result? {
-                    EntryMatch::Payment(id) if matched.insert(id) => continue,
-                    EntryMatch::Payment(id) => ("listed_twice", Some(id)),
-                    EntryMatch::Difference(kind, payment) => (kind, payment),
-                    EntryMatch::Other => {
+                    StatementEntryMatch::Payment(id) if matched.insert(id) => continue,
+                    StatementEntryMatch::Payment(id) => ("listed_twice", Some(id)),
+                    StatementEntryMatch::Difference(kind, payment) => (kind, payment),
+                    StatementEntryMatch::Other => {
                         other += 1;
                         continue;
                     }
@@ -146,11 +146,11 @@ impl PaymentEngine {
                     -saturating_to_i128(balance.amount.minor)
                 }
             });
-            let (mut position, mut missing) = self.position_at_statement(source, statement).await?;
+            let (mut position, mut missing) = self.settlement_balance_at_statement(source, statement).await?;
             for _ in 1..BALANCE_READ_ATTEMPTS {
                 if closing.is_some_and(|closing| closing != position) {
                     tokio::time::sleep(BALANCE_RETRY_DELAY).await;
-                    (position, missing) = self.position_at_statement(source, statement).await?;
+                    (position, missing) = self.settlement_balance_at_statement(source, statement).await?;
                 }
             }
             differences.append(&mut missing);
@@ -178,7 +178,7 @@ impl PaymentEngine {
             }
             let key = newest_first_key(source.created_ms, &statement.id);
             self.store
-                .commit(vec![StoreTable::Reconciliations.put_write(&key, report.to_string().into_bytes())])
+                .commit(vec![StoreTable::Reconciliations.build_put(&key, report.to_string().into_bytes())])
                 .wait_until_durable()
                 .await
         })
@@ -186,9 +186,9 @@ impl PaymentEngine {
 
     /// Returns the settlement account's balance without the payments that belong to later statements, and the
     /// payments that this statement should have listed.
-    async fn position_at_statement(
+    async fn settlement_balance_at_statement(
         &self,
-        source: MessageSource<'_>,
+        source: InboundMessageRef<'_>,
         statement: &iso::Statement,
     ) -> Result<(i128, Vec<Value>), InterbankError> {
         let (mut position, unlisted) = {
@@ -203,7 +203,7 @@ impl PaymentEngine {
             let payment = self.require_payment(id)?;
             let is_later_day = payment.settlement_date().zip(last_day).is_some_and(|(day, last)| day > last);
             if is_later_day || payment.changed_ms >= source.created_ms {
-                position -= payment.position_change();
+                position -= payment.settlement_position_change();
             } else {
                 let (transaction_id, amount) =
                     (&payment.references.transaction_id, payment.currency_amount().to_decimal_string());

@@ -3,7 +3,7 @@
 //! A return is a payment of its own, linked to the one that it returns. The link is made under the original's
 //! lock, which is always taken before the return's, and both records are stored in one commit.
 
-use super::inbound::{MessageSource, transaction_index_write};
+use super::inbound::{InboundMessageRef, transaction_index_write};
 use super::{EngineFuture, PaymentEdit, PaymentEngine, compose, encode};
 use crate::config::normalize_bank_id;
 use crate::error::InterbankError;
@@ -39,7 +39,7 @@ impl PaymentEngine {
     }
 
     fn new_recall(&self, id: String, code: &str) -> PaymentRecall {
-        let answer_by = self.rules.profile.recall_answer_deadline(self.current_scheme_date()).to_string();
+        let answer_by = self.rules.profile.recall_response_deadline(self.current_scheme_date()).to_string();
         let (reason, status) = (code.to_owned(), RecallStatus::Open);
         PaymentRecall { id, reason, status, answer: None, answer_by, requested_ms: now_ms() }
     }
@@ -98,7 +98,7 @@ impl PaymentEngine {
         original: &mut PaymentEdit<'_>,
         new: &mut PaymentEdit<'_>,
     ) -> Result<(), InterbankError> {
-        let watched = crate::store::StoreTable::Watched.put_write(&new.payment.id.to_bytes(), Vec::new());
+        let watched = crate::store::StoreTable::Watched.build_put(&new.payment.id.to_bytes(), Vec::new());
         original.staged.writes.append(&mut new.staged.writes);
         original.staged.writes.push(encode(&new.payment)?);
         original.staged.writes.extend((!new.payment.state.is_final()).then_some(watched));
@@ -165,9 +165,9 @@ impl PaymentEngine {
     }
 
     /// Credits a return. The clearing house has settled it already, so what cannot be matched goes to suspense.
-    pub(super) fn on_return<'a>(
+    pub(super) fn on_payment_return<'a>(
         &'a self,
-        source: MessageSource<'a>,
+        source: InboundMessageRef<'a>,
         item: &'a iso::PaymentReturn,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
@@ -184,7 +184,9 @@ impl PaymentEngine {
                 edit.staged.writes.push(transaction_index_write(&edit.payment));
                 let is_valid = item.amount.currency == self.rules.profile.currency && item.amount.minor > 0;
                 let is_linked = match original.as_mut().filter(|_| is_valid) {
-                    Some(original) => self.link_return(source, original, &mut edit).await?,
+                    Some(original) => {
+                        self.link_return_to_original_payment(source, original, &mut edit).await?
+                    }
                     None => false,
                 };
                 if !is_valid {
@@ -211,7 +213,11 @@ impl PaymentEngine {
         })
     }
 
-    fn build_incoming_return(&self, source: MessageSource<'_>, item: &iso::PaymentReturn) -> PaymentRecord {
+    fn build_incoming_return(
+        &self,
+        source: InboundMessageRef<'_>,
+        item: &iso::PaymentReturn,
+    ) -> PaymentRecord {
         let original = item.original.transaction_id.as_ref().unwrap_or(&item.original.message_id);
         let id =
             PaymentId::for_incoming_return(normalize_bank_id(&self.rules.clearing_house), original, &item.id);
@@ -239,9 +245,9 @@ impl PaymentEngine {
     }
 
     /// Directs a new return to the payer, if that much of the payment has not been returned yet.
-    async fn link_return(
+    async fn link_return_to_original_payment(
         &self,
-        source: MessageSource<'_>,
+        source: InboundMessageRef<'_>,
         original: &mut PaymentEdit<'_>,
         edit: &mut PaymentEdit<'_>,
     ) -> Result<bool, InterbankError> {
@@ -277,7 +283,7 @@ impl PaymentEngine {
 
     pub(super) fn on_recall<'a>(
         &'a self,
-        source: MessageSource<'a>,
+        source: InboundMessageRef<'a>,
         recall: &'a iso::RecallRequest,
     ) -> EngineFuture<'a> {
         Box::pin(async move {
@@ -320,7 +326,7 @@ impl PaymentEngine {
 
     pub(super) fn on_recall_resolution<'a>(
         &'a self,
-        source: MessageSource<'a>,
+        source: InboundMessageRef<'a>,
         item: &'a iso::RecallResolution,
     ) -> EngineFuture<'a> {
         Box::pin(async move {

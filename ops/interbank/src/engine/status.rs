@@ -38,7 +38,7 @@ impl PaymentEngine {
         let ids: Vec<PaymentId> = if let Some(list) = list {
             let tracker = lock_ignoring_poison(&self.tracker);
             tracker
-                .payments_on_list(list)
+                .payments_on_work_list(list)
                 .map(|(id, _)| id)
                 .filter(|id| Some(*id) > after)
                 .take(limit)
@@ -92,9 +92,9 @@ impl PaymentEngine {
         });
         let tracker = lock_ignoring_poison(&self.tracker);
         for (list, name, _) in WorkList::ALL {
-            status[name] = tracker.payments_on_list(list).count().into();
+            status[name] = tracker.payments_on_work_list(list).count().into();
         }
-        let oldest_ms = tracker.payments_on_list(WorkList::InDoubt).map(|(_, sent_ms)| sent_ms).min();
+        let oldest_ms = tracker.payments_on_work_list(WorkList::InDoubt).map(|(_, sent_ms)| sent_ms).min();
         status["oldest_in_doubt_seconds"] =
             oldest_ms.map_or(0, |sent_ms| (now_ms() - sent_ms) / 1_000).into();
         status["failing"] = tracker.failing_payments().count().into();

@@ -29,7 +29,7 @@ fn last_sent_status(bank: &mut TestSchemeBank) -> (StatusCode, Option<String>) {
 }
 
 /// Returns the number of different messages of a kind that the bank has sent.
-fn count_distinct_sent(bank: &mut TestSchemeBank, kind: Kind) -> usize {
+fn count_distinct_sent_messages(bank: &mut TestSchemeBank, kind: Kind) -> usize {
     let messages = bank.sent_messages().iter().filter(|message| message.body.kind() == kind);
     messages.map(|message| format!("{message:?}")).collect::<BTreeSet<_>>().len()
 }
@@ -82,7 +82,7 @@ async fn run_all_posting_scenarios(failure: Option<WriteFailure>) -> usize {
     );
     assert_eq!(bank.loan_json(5)["payoff"], "47000", "{failure:?}");
     assert_eq!(
-        [Kind::Transfer, Kind::Return].map(|kind| count_distinct_sent(&mut bank, kind)),
+        [Kind::Transfer, Kind::Return].map(|kind| count_distinct_sent_messages(&mut bank, kind)),
         [4, 1],
         "{failure:?}"
     );
@@ -98,12 +98,12 @@ async fn restart_before_or_after_any_posting_changes_no_balance() {
 }
 
 #[tokio::test]
-async fn payer_is_restored_and_then_owes_a_late_settlement() {
+async fn refunded_payer_owes_the_amount_after_a_late_settlement() {
     let mut bank = TestSchemeBank::new("", None).await;
     bank.submit_sample_order("rent", "800.00").await;
     assert_eq!(bank.expire_deadlines("rent").await.status_name(), "in_doubt");
     assert_eq!(
-        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent(&mut bank, Kind::StatusRequest)),
+        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent_messages(&mut bank, Kind::StatusRequest)),
         ((100_000, 80_000), 1)
     );
     bank.expire_deadlines("rent").await;
@@ -139,7 +139,7 @@ async fn repeated_order_pays_once_even_without_the_state_directory() {
     bank.receive_status_report("rent", None).await;
     bank.receive_incoming_payment("T1", ANN_ACCOUNT, 500, "gift").await;
     bank.receive_status_report("T1", None).await;
-    assert_eq!(count_distinct_sent(&mut bank, Kind::Transfer), 1);
+    assert_eq!(count_distinct_sent_messages(&mut bank, Kind::Transfer), 1);
 
     bank.restart_with_empty_state().await;
     assert_eq!(bank.submit_sample_order("rent", "100.00").await.status_name(), "settled");
@@ -147,7 +147,7 @@ async fn repeated_order_pays_once_even_without_the_state_directory() {
     bank.restart_with_empty_state().await;
     assert_eq!(status_and_reason_code(&bank.submit_sample_order("rent", "5.00").await), ("rejected", "AM05"));
     assert_eq!(
-        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent(&mut bank, Kind::Transfer)),
+        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent_messages(&mut bank, Kind::Transfer)),
         ((90_500, 0), 1)
     );
 }
@@ -221,7 +221,7 @@ async fn retention_deletes_finished_payments_and_keeps_open_ones() {
     assert_eq!(bank.receive_status_report("T1", None).await.status_name(), "credited");
     assert_eq!(bank.submit_sample_order("finished", "100.00").await.status_name(), "settled");
     assert_eq!(
-        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent(&mut bank, Kind::Transfer)),
+        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent_messages(&mut bank, Kind::Transfer)),
         ((90_500, 0), 1)
     );
 }
@@ -252,7 +252,7 @@ async fn approval_and_resolution_need_a_second_user() {
         bank.perform_operation("large", "approve", json!({}), "ann").await,
         Err(InterbankError::Forbidden(_))
     ));
-    assert_eq!(count_distinct_sent(&mut bank, Kind::Transfer), 0);
+    assert_eq!(count_distinct_sent_messages(&mut bank, Kind::Transfer), 0);
     assert_eq!(
         bank.perform_operation("large", "approve", json!({}), "bob").await.unwrap().status_name(),
         "sent"
@@ -329,7 +329,7 @@ async fn acceptance_is_repeated_after_the_clearing_house_has_timed_out() {
 }
 
 #[tokio::test]
-async fn loan_is_paid_out_once_and_repaid_by_reference() {
+async fn loan_is_disbursed_once_and_repaid_by_payment_reference() {
     let mut bank = TestSchemeBank::new("", None).await;
     disburse_sample_loan(&bank);
     for _attempt in 0..2 {
@@ -398,18 +398,18 @@ async fn returns_and_recalls_move_money_back_once() {
     let payment = bank.perform_operation("T1", "return", json!({}), "ann").await.unwrap();
     assert_eq!(payment.follow_up.recall.unwrap().status, RecallStatus::Accepted);
     assert_eq!(
-        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent(&mut bank, Kind::Return)),
+        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent_messages(&mut bank, Kind::Return)),
         ((105_000, 0), 2)
     );
 
     bank.post_transfer(2, ANN_ACCOUNT, CASH_ACCOUNT, 105_000);
     let payment = bank.perform_operation("T2", "accept-recall", json!({}), "ann").await.unwrap();
     assert_eq!(payment.follow_up.recall.unwrap().answer.as_deref(), Some("AM04"));
-    assert_eq!(count_distinct_sent(&mut bank, Kind::Resolution), 1);
+    assert_eq!(count_distinct_sent_messages(&mut bank, Kind::Resolution), 1);
 }
 
 #[tokio::test]
-async fn statement_ends_doubt_and_shows_each_difference() {
+async fn statement_resolves_in_doubt_payments_and_reports_differences() {
     let mut bank = TestSchemeBank::new("", None).await;
     let mut entries = Vec::new();
     for (id, listed) in [("in doubt", Some(1_000)), ("other amount", Some(999)), ("unlisted", None)] {

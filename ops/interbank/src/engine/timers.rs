@@ -60,7 +60,7 @@ impl PaymentEngine {
     }
 
     /// Returns the time from which the scheme's timeouts count.
-    fn clock_start_ms(&self, payment: &PaymentRecord) -> i64 {
+    fn scheme_timeouts_start_ms(&self, payment: &PaymentRecord) -> i64 {
         let cycle = self.rules.profile.next_cycle(timestamp_from_ms(payment.sent_ms));
         cycle.map_or(payment.sent_ms, |cycle| cycle.cut_off.as_millisecond())
     }
@@ -68,15 +68,16 @@ impl PaymentEngine {
     fn in_doubt_deadline_ms(&self, payment: &PaymentRecord) -> Option<i64> {
         let is_waiting = matches!(payment.state.phase, PaymentPhase::Sent | PaymentPhase::Accepted);
         is_waiting.then(|| {
-            self.clock_start_ms(payment) + duration_to_ms(self.rules.profile.clock.status_request_after())
+            self.scheme_timeouts_start_ms(payment)
+                + duration_to_ms(self.rules.profile.clock.first_status_request_delay())
         })
     }
 
-    fn restore_payer_deadline_ms(&self, payment: &PaymentRecord) -> Option<i64> {
+    fn payer_refund_deadline_ms(&self, payment: &PaymentRecord) -> Option<i64> {
         let is_reserved = matches!(payment.state.phase, PaymentPhase::Sent | PaymentPhase::InDoubt);
-        let after = self.rules.profile.clock.restore_payer_after();
+        let after = self.rules.profile.clock.payer_refund_delay();
         let after = after.filter(|_| is_reserved && payment.kind == PaymentKind::Outgoing)?;
-        Some(self.clock_start_ms(payment) + duration_to_ms(after))
+        Some(self.scheme_timeouts_start_ms(payment) + duration_to_ms(after))
     }
 
     /// Returns when the status request or the recall is sent again.
@@ -87,10 +88,13 @@ impl PaymentEngine {
             let recall = payment.unresolved_recall().filter(|_| payment.kind.is_outgoing())?;
             ((payment.asked_ms - recall.requested_ms) / 2).min(24 * HOUR_MS)
         };
-        Some(payment.asked_ms + grown_ms.max(duration_to_ms(self.rules.profile.clock.status_request_every())))
+        Some(
+            payment.asked_ms
+                + grown_ms.max(duration_to_ms(self.rules.profile.clock.status_request_interval())),
+        )
     }
 
-    fn next_collection_at_ms(payment: &PaymentRecord) -> Option<i64> {
+    fn next_debit_retry_at_ms(payment: &PaymentRecord) -> Option<i64> {
         let delay_ms = ((payment.changed_ms - payment.sent_ms) / 10).clamp(SECOND_MS, HOUR_MS);
         (payment.state.phase == PaymentPhase::Owed).then_some(payment.changed_ms + delay_ms)
     }
@@ -118,9 +122,9 @@ impl PaymentEngine {
             || payment.pending_return().is_some();
         let deadlines = [
             self.in_doubt_deadline_ms(payment),
-            self.restore_payer_deadline_ms(payment),
+            self.payer_refund_deadline_ms(payment),
             self.resend_deadline_ms(payment),
-            Self::next_collection_at_ms(payment),
+            Self::next_debit_retry_at_ms(payment),
             self.can_auto_resolve_recall(payment)
                 .then(|| now + 100 * i64::from(payment.follow_up.returns_rejected).pow(2)),
             polls.then(|| now + ((now - payment.changed_ms) / 100).clamp(SECOND_MS / 2, 30 * SECOND_MS)),
@@ -151,7 +155,7 @@ impl PaymentEngine {
         now: i64,
     ) -> Result<bool, InterbankError> {
         let (payment, is_due) = (&edit.payment, |deadline: Option<i64>| deadline.is_some_and(|ms| ms <= now));
-        let must_restore = is_due(self.restore_payer_deadline_ms(payment));
+        let must_restore = is_due(self.payer_refund_deadline_ms(payment));
         if is_due(self.in_doubt_deadline_ms(payment))
             || (must_restore && payment.state.phase == PaymentPhase::Sent)
         {
@@ -170,9 +174,9 @@ impl PaymentEngine {
             } else {
                 self.stage_recall_request(edit);
             }
-        } else if is_due(Self::next_collection_at_ms(payment))
+        } else if is_due(Self::next_debit_retry_at_ms(payment))
             || (payment.state.phase == PaymentPhase::Held
-                && self.check_outgoing_clearance(payment)?.0 != PaymentEvent::Hold)
+                && self.check_approval_and_screening(payment)?.0 != PaymentEvent::Hold)
         {
             self.apply(edit, PaymentEvent::Retry);
         } else if awaits_screening(payment) {

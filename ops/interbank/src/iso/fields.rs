@@ -177,7 +177,7 @@ impl<'a> ElementRef<'a> {
     }
 
     /// Reads a reference to a whole message.
-    pub(super) fn read_original_group(self) -> ReadResult<OriginalReference> {
+    pub(super) fn read_original_message_reference(self) -> ReadResult<OriginalReference> {
         Ok(OriginalReference {
             message_id: self.id("OrgnlMsgId")?,
             message_name: self.id("OrgnlMsgNmId")?,
@@ -193,7 +193,7 @@ impl<'a> ElementRef<'a> {
         let group = self
             .optional_element("OrgnlGrpInf")?
             .or(group)
-            .map(ElementRef::read_original_group)
+            .map(ElementRef::read_original_message_reference)
             .transpose()?;
         let instruction_id = self.read_text("OrgnlInstrId", ID_LENGTH_MAX)?;
         let end_to_end_id = self.read_text("OrgnlEndToEndId", ID_LENGTH_MAX)?;

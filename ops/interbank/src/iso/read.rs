@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 
 /// How much of an oversized message is searched for its id.
-const ID_SEARCH_PREFIX_BYTES: usize = 8 << 10;
+const MESSAGE_ID_SEARCH_BYTES: usize = 8 << 10;
 
 const NAMESPACE_PREFIX: &str = "urn:iso:std:iso:20022:tech:xsd:";
 
@@ -48,16 +48,18 @@ pub(crate) fn read_supported_message(
 ) -> Result<IsoMessage, ReadError> {
     let limit = limits.message_bytes_max.min(i32::MAX as usize);
     let is_oversized = bytes.len() > limit;
-    let bytes = if is_oversized { bytes.get(..ID_SEARCH_PREFIX_BYTES).unwrap_or(bytes) } else { bytes };
+    let bytes = if is_oversized { bytes.get(..MESSAGE_ID_SEARCH_BYTES).unwrap_or(bytes) } else { bytes };
     let (tree, parsed) = XmlTree::parse(bytes);
-    let parts = tree.outermost_matching(|name| name == "AppHdr" || kind_of_root(name).is_some());
+    let parts = tree.outermost_matching_elements(|name| {
+        name == "AppHdr" || message_kind_for_root_element(name).is_some()
+    });
     let (headers, roots): (Vec<ElementRef<'_>>, Vec<ElementRef<'_>>) =
         parts.into_iter().partition(|part| part.name() == "AppHdr");
     let header = headers.first().copied();
     let root = roots
         .first()
         .copied()
-        .or_else(|| tree.outermost_matching(|name| name == "Document").first().copied());
+        .or_else(|| tree.outermost_matching_elements(|name| name == "Document").first().copied());
     let name = root
         .and_then(|root| root.resolve_namespace(bytes))
         .and_then(|namespace| namespace.strip_prefix(NAMESPACE_PREFIX).map(str::to_owned))
@@ -69,14 +71,14 @@ pub(crate) fn read_supported_message(
         }
         parsed?;
         let (Some(root), Some(name)) = (root, &name) else { return Err(ReadErrorKind::Unsupported) };
-        let kind = kind_of_root(root.name()).filter(|kind| is_supported(*kind, name));
+        let kind = message_kind_for_root_element(root.name()).filter(|kind| is_supported(*kind, name));
         if roots.len() > 1 || headers.len() > 1 {
             return Err(root.invalid_element_error("..", "contains more than one message"));
         }
         read_message(kind.ok_or(ReadErrorKind::Unsupported)?, root, header, limits)
     };
     convert().map_err(|kind| {
-        let ids = tree.outermost_matching(|name| matches!(name, "MsgId" | "Assgnmt" | "BizMsgIdr"));
+        let ids = tree.outermost_matching_elements(|name| matches!(name, "MsgId" | "Assgnmt" | "BizMsgIdr"));
         let ids = ids.into_iter().map(|node| node.find_by_path("Id").unwrap_or(node).text_content());
         let message_id =
             ids.take(2).find(|id| values::is_valid_xml_text(id, ID_LENGTH_MAX)).map(str::to_owned);
@@ -84,7 +86,7 @@ pub(crate) fn read_supported_message(
     })
 }
 
-fn kind_of_root(name: &str) -> Option<IsoMessageKind> {
+fn message_kind_for_root_element(name: &str) -> Option<IsoMessageKind> {
     IsoMessageKind::ALL.into_iter().find(|kind| kind.root_element_name() == name)
 }
 
@@ -138,7 +140,7 @@ fn read_message(
         IsoMessageKind::Return => IsoMessageBody::Returns(read_returns(root, &id, limits)?),
         IsoMessageKind::StatusRequest => IsoMessageBody::StatusRequests(read_status_requests(root, &id)?),
         IsoMessageKind::Recall => IsoMessageBody::Recalls(read_recalls(root, &id)?),
-        IsoMessageKind::Resolution => IsoMessageBody::Resolutions(read_resolutions(root, &id)?),
+        IsoMessageKind::Resolution => IsoMessageBody::Resolutions(read_recall_resolutions(root, &id)?),
         IsoMessageKind::Statement => IsoMessageBody::Statements(read_statements(root, "Stmt")?),
         IsoMessageKind::Notification => IsoMessageBody::Notifications(read_statements(root, "Ntfctn")?),
         IsoMessageKind::Rejection => IsoMessageBody::Rejection(MessageRejection {
@@ -166,7 +168,11 @@ fn transaction_elements<'a>(
     Ok(nodes)
 }
 
-fn check_total<'a>(root: ElementRef<'a>, path: &'a str, amounts: &[&CurrencyAmount]) -> ReadResult<()> {
+fn check_total_amount<'a>(
+    root: ElementRef<'a>,
+    path: &'a str,
+    amounts: &[&CurrencyAmount],
+) -> ReadResult<()> {
     let Some(total) = root.read_amount(path)? else { return Ok(()) };
     let is_equal = amounts.iter().all(|amount| amount.currency == total.currency)
         && amounts.iter().map(|amount| amount.minor).sum::<u128>() == total.minor;
@@ -208,7 +214,7 @@ fn read_transfers(root: ElementRef<'_>, limits: &IsoLimits) -> ReadResult<Vec<Cr
         });
     }
     let amounts: Vec<&CurrencyAmount> = transfers.iter().map(|transfer| &transfer.amount).collect();
-    check_total(root, "GrpHdr/TtlIntrBkSttlmAmt", &amounts)?;
+    check_total_amount(root, "GrpHdr/TtlIntrBkSttlmAmt", &amounts)?;
     Ok(transfers)
 }
 
@@ -235,7 +241,7 @@ fn read_returns(
         });
     }
     let amounts: Vec<&CurrencyAmount> = returns.iter().map(|item| &item.amount).collect();
-    check_total(root, "GrpHdr/TtlRtrdIntrBkSttlmAmt", &amounts)?;
+    check_total_amount(root, "GrpHdr/TtlRtrdIntrBkSttlmAmt", &amounts)?;
     Ok(returns)
 }
 
@@ -251,7 +257,7 @@ fn read_statuses(root: ElementRef<'_>) -> ReadResult<Vec<TransactionStatus>> {
     let mut group_statuses = Vec::new();
     let mut by_id = std::collections::HashMap::new();
     for (index, group) in groups.iter().enumerate() {
-        let original = group.read_original_group()?;
+        let original = group.read_original_message_reference()?;
         by_id.insert(original.message_id.clone(), index);
         group_statuses.push(group.read_text("GrpSts", 4)?.map(|code| (original, code)));
     }
@@ -299,8 +305,10 @@ fn read_status_requests(root: ElementRef<'_>, message_id: &str) -> ReadResult<Ve
     }
     if requests.is_empty() {
         for group in groups {
-            requests
-                .push(StatusRequest { id: message_id.to_owned(), original: group.read_original_group()? });
+            requests.push(StatusRequest {
+                id: message_id.to_owned(),
+                original: group.read_original_message_reference()?,
+            });
         }
     }
     Ok(requests)
@@ -326,7 +334,7 @@ fn read_recalls(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<Recall
     Ok(recalls)
 }
 
-fn read_resolutions(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<RecallResolution>> {
+fn read_recall_resolutions(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<RecallResolution>> {
     let overall = root.required_element("Sts")?.read_text("Conf", 4)?;
     let case = root.read_text("RslvdCase/Id", ID_LENGTH_MAX)?;
     let mut resolutions = Vec::new();

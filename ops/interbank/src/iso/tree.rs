@@ -90,7 +90,7 @@ impl XmlTree {
     }
 
     /// Returns the outermost elements whose names satisfy the predicate, in document order.
-    pub(super) fn outermost_matching(&self, is_wanted: fn(&str) -> bool) -> Vec<ElementRef<'_>> {
+    pub(super) fn outermost_matching_elements(&self, is_wanted: fn(&str) -> bool) -> Vec<ElementRef<'_>> {
         let (mut found, mut index) = (Vec::new(), 0);
         while let Some(element) = self.elements.get(index) {
             if is_wanted(self.text_in_range(element.name)) {

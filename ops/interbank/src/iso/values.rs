@@ -158,7 +158,7 @@ pub(super) fn has_iban_form(text: &str) -> bool {
 
 /// Returns whether the text is an IBAN with correct check digits.
 pub(crate) fn is_iban(text: &str) -> bool {
-    has_iban_form(text) && fen_payments::values::iban_account(text).is_ok()
+    has_iban_form(text) && fen_payments::values::account_id_from_iban(text).is_ok()
 }
 
 /// Returns whether the text is a version 4 UUID in lower case with hyphens.

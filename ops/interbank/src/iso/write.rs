@@ -60,7 +60,7 @@ pub fn write(message: &IsoMessage, format: &WireFormat) -> Result<Vec<u8>, Write
         IsoMessageBody::Returns(returns) => document.write_returns(returns),
         IsoMessageBody::StatusRequests(requests) => document.write_status_requests(requests),
         IsoMessageBody::Recalls(recalls) => document.write_recalls(recalls),
-        IsoMessageBody::Resolutions(resolutions) => document.write_resolutions(resolutions),
+        IsoMessageBody::Resolutions(resolutions) => document.write_recall_resolutions(resolutions),
         IsoMessageBody::Statements(statements) => document.write_statements("Stmt", statements),
         IsoMessageBody::Notifications(notifications) => document.write_statements("Ntfctn", notifications),
         IsoMessageBody::Rejection(rejection) => {
@@ -116,7 +116,7 @@ impl DocumentWriter<'_> {
         self.close_group_header();
     }
 
-    fn write_assignment(&mut self, count: usize) {
+    fn write_case_assignment(&mut self, count: usize) {
         self.xml.record_error_unless(count > 0, "Assgnmt", "has no transactions");
         self.xml.open("Assgnmt");
         self.xml.write_text("Id", &self.message.id, ID_LENGTH_MAX);
@@ -188,7 +188,7 @@ impl DocumentWriter<'_> {
     }
 
     fn write_recalls(&mut self, recalls: &[RecallRequest]) {
-        self.write_assignment(recalls.len());
+        self.write_case_assignment(recalls.len());
         let xml = &mut self.xml;
         xml.open("Undrlyg");
         for recall in recalls {
@@ -202,8 +202,8 @@ impl DocumentWriter<'_> {
         }
     }
 
-    fn write_resolutions(&mut self, resolutions: &[RecallResolution]) {
-        self.write_assignment(resolutions.len());
+    fn write_recall_resolutions(&mut self, resolutions: &[RecallResolution]) {
+        self.write_case_assignment(resolutions.len());
         let xml = &mut self.xml;
         let all = |outcome| resolutions.iter().all(|resolution| resolution.outcome == outcome);
         let overall = [

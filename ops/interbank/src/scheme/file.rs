@@ -1,6 +1,6 @@
 //! Loads and validates profile files.
 
-use super::profile::Profile;
+use super::profile::SchemeProfile;
 use crate::iso::{self, CurrencyAmount, IsoMessageKind};
 use fen_terms::Currency;
 use toml::{Table, Value};
@@ -39,7 +39,7 @@ fn builtin_profile_text(name: &str) -> Option<&'static str> {
     BUILTIN_PROFILES.iter().find(|(builtin, _)| *builtin == name).map(|(_, text)| *text)
 }
 
-impl Profile {
+impl SchemeProfile {
     /// Returns the built-in profile `sepa-instant`, `fednow` or `batch`.
     pub fn builtin(name: &str) -> Option<Self> {
         Self::parse(builtin_profile_text(name)?).ok()
@@ -111,7 +111,9 @@ impl Profile {
             ),
             (limits.transactions_max > 0, "limits.transactions_max", "must be positive"),
             (
-                clock.restore_payer_after().is_none_or(|restore| restore >= clock.status_request_after()),
+                clock
+                    .payer_refund_delay()
+                    .is_none_or(|restore| restore >= clock.first_status_request_delay()),
                 "clock.restore_payer_after_ms",
                 "must not be less than status_request_after_ms",
             ),

@@ -1,7 +1,7 @@
 //! A scheme's rules, and the checks and decisions that follow from them.
 
 use super::calendar::SchemeCalendar;
-use super::timing::{Cycles, RecallRules, SchemeClock, SettlementCycle};
+use super::timing::{CycleSchedule, RecallRules, SchemeTimeouts, SettlementCycle};
 use crate::iso::{
     self, AccountNumber, Agent, CreditTransfer, IsoLimits, IsoMessage, IsoMessageBody, IsoMessageKind,
     MessageRejection, OriginalReference, Party, ReadError, Reason, StatusCode, TransactionStatus, WireFormat,
@@ -11,10 +11,10 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 use serde::Deserialize;
 
-/// The rules of a payment scheme. See [`Profile::load`].
+/// The rules of a payment scheme. See [`SchemeProfile::load`].
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Profile {
+pub struct SchemeProfile {
     /// The scheme's name.
     pub name: String,
     /// The ISO 4217 code of the scheme's currency.
@@ -35,15 +35,15 @@ pub struct Profile {
     /// Message versions and fixed codes.
     pub messages: WireFormat,
     /// The meaning of status codes.
-    pub statuses: Statuses,
+    pub statuses: SchemeStatusCodes,
     /// Size limits for received messages.
     pub limits: IsoLimits,
     /// Timeouts.
-    pub clock: SchemeClock,
+    pub clock: SchemeTimeouts,
     /// The time zone and banking days.
     pub calendar: SchemeCalendar,
     /// Settlement cycles. An instant scheme has none.
-    pub cycles: Option<Cycles>,
+    pub cycles: Option<CycleSchedule>,
     /// Deadlines for recalls.
     pub recall: RecallRules,
 }
@@ -92,7 +92,7 @@ pub enum RejectionFormat {
 /// The meaning of status codes in a scheme.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Statuses {
+pub struct SchemeStatusCodes {
     /// The code with which the creditor's bank accepts a payment.
     pub acceptance: String,
     /// The codes with which the clearing house reports settlement.
@@ -110,7 +110,7 @@ pub enum SettlementOutcome {
     Pending,
 }
 
-impl Profile {
+impl SchemeProfile {
     /// Reads a message in one of the scheme's versions.
     pub fn read(&self, bytes: &[u8]) -> Result<IsoMessage, ReadError> {
         iso::read_supported_message(bytes, &self.limits, &|kind, name| self.message_name(kind) == name)
@@ -126,7 +126,7 @@ impl Profile {
         self.messages.message_name(kind)
     }
 
-    /// Returns the bank with the given BIC or routing number. See [`Profile::is_valid_bank_id`] for its validity.
+    /// Returns the bank with the given BIC or routing number. See [`SchemeProfile::is_valid_bank_id`] for its validity.
     pub fn agent_from_id(&self, id: &str) -> Agent {
         match self.agents {
             AgentFormat::Bic => Agent::Bic(id.to_owned()),
@@ -263,7 +263,7 @@ impl Profile {
     }
 
     /// Returns whether the scheme settles in cycles.
-    pub fn is_batch(&self) -> bool {
+    pub fn is_batch_scheme(&self) -> bool {
         self.cycles.is_some()
     }
 
@@ -284,7 +284,7 @@ impl Profile {
     }
 
     /// Returns the last day on which a received recall can be answered.
-    pub fn recall_answer_deadline(&self, received: Date) -> Date {
+    pub fn recall_response_deadline(&self, received: Date) -> Date {
         self.recall.answer_within.last_day(&self.calendar, received)
     }
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[allow(clippy::struct_field_names, reason = "the fields are TOML keys, which end with their unit")]
-pub struct SchemeClock {
+pub struct SchemeTimeouts {
     answer_within_ms: Option<NonZeroU32>,
     status_request_after_ms: NonZeroU32,
     status_request_every_ms: NonZeroU32,
@@ -25,24 +25,24 @@ fn duration_from_ms(ms: NonZeroU32) -> Duration {
     Duration::from_millis(ms.get().into())
 }
 
-impl SchemeClock {
+impl SchemeTimeouts {
     /// Returns the age above which an incoming payment is rejected.
     pub fn incoming_payment_age_max(&self) -> Option<Duration> {
         self.answer_within_ms.map(duration_from_ms)
     }
 
     /// Returns the age at which a payment without a final status is in doubt.
-    pub fn status_request_after(&self) -> Duration {
+    pub fn first_status_request_delay(&self) -> Duration {
         duration_from_ms(self.status_request_after_ms)
     }
 
     /// Returns the interval between status requests for a payment in doubt.
-    pub fn status_request_every(&self) -> Duration {
+    pub fn status_request_interval(&self) -> Duration {
         duration_from_ms(self.status_request_every_ms)
     }
 
     /// Returns the age at which the payer of a payment in doubt must get the money back.
-    pub fn restore_payer_after(&self) -> Option<Duration> {
+    pub fn payer_refund_delay(&self) -> Option<Duration> {
         self.restore_payer_after_ms.map(duration_from_ms)
     }
 }
@@ -59,7 +59,7 @@ pub struct SettlementCycle {
 /// The schedule of a batch scheme's cycles.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "CyclesFile")]
-pub enum Cycles {
+pub enum CycleSchedule {
     /// At these local times, in ascending order, on each banking day.
     Daily(Vec<Time>),
     /// At each multiple of this many milliseconds since 1970, on all days. Meant for trials.
@@ -74,7 +74,7 @@ struct CyclesFile {
     every_ms: Option<NonZeroU32>,
 }
 
-impl TryFrom<CyclesFile> for Cycles {
+impl TryFrom<CyclesFile> for CycleSchedule {
     type Error = ScheduleError;
 
     fn try_from(file: CyclesFile) -> Result<Self, ScheduleError> {
@@ -88,7 +88,7 @@ impl TryFrom<CyclesFile> for Cycles {
     }
 }
 
-impl Cycles {
+impl CycleSchedule {
     /// Returns the first cycle whose cut-off is later than `after`.
     pub(super) fn next(&self, calendar: &SchemeCalendar, after: Timestamp) -> Option<SettlementCycle> {
         match self {

@@ -1,7 +1,7 @@
 //! Turns the matcher's results into alerts, for one name or for the whole customer file.
 
 use super::cases::Alert;
-use super::lists::LoadedLists;
+use super::lists::LoadedSanctionsLists;
 use super::{ApiError, now_rfc3339};
 use crate::record_log::hash_fields;
 use fen_customers::{CustomerFile, DetailField};
@@ -22,7 +22,7 @@ pub(super) struct AlertSubject<'a> {
 /// Returns the alert for a result, unless the result is clear. The alert's id stays the same as long as the name
 /// matches the same entries, so a decision remains valid across versions of the lists.
 pub(super) fn alert_unless_clear(
-    lists: &LoadedLists,
+    lists: &LoadedSanctionsLists,
     subject: AlertSubject<'_>,
     name: &str,
     result: &ScreeningResult,
@@ -73,7 +73,7 @@ pub(super) struct CustomerAlerts {
 
 /// Screens the name and the other name of every customer.
 pub(super) fn screen_customers(
-    lists: &LoadedLists,
+    lists: &LoadedSanctionsLists,
     file: &dyn CustomerFile,
 ) -> Result<CustomerAlerts, ApiError> {
     let mut names = Vec::new();

@@ -20,7 +20,7 @@ const MANIFEST_RECORD_CODE: u16 = 9_720;
 
 /// A registered list.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Registration {
+pub(super) struct RegisteredSanctionsList {
     pub(super) hash: String,
     entries: usize,
     pub(super) registered_at: String,
@@ -28,13 +28,13 @@ pub(super) struct Registration {
 
 /// The lists in force after one change, by name.
 #[derive(Clone, Default, Debug, Serialize, Deserialize)]
-pub(super) struct ListManifest {
+pub(super) struct SanctionsListManifest {
     changed_by: String,
     changed_at: String,
-    pub(super) lists: BTreeMap<String, Registration>,
+    pub(super) lists: BTreeMap<String, RegisteredSanctionsList>,
 }
 
-impl ListManifest {
+impl SanctionsListManifest {
     /// Returns the hash of each list. These determine all results.
     pub(super) fn list_hashes(&self) -> BTreeMap<String, String> {
         self.lists.iter().map(|(name, list)| (name.clone(), list.hash.clone())).collect()
@@ -42,13 +42,13 @@ impl ListManifest {
 }
 
 /// A manifest and the index of its lists.
-pub(super) struct LoadedLists {
-    pub(super) manifest: ListManifest,
+pub(super) struct LoadedSanctionsLists {
+    pub(super) manifest: SanctionsListManifest,
     pub(super) screener: Screener,
 }
 
 /// The files of the lists, and their registration in the ledger.
-pub(super) struct ListRegistry {
+pub(super) struct SanctionsListRegistry {
     directory: PathBuf,
 }
 
@@ -69,7 +69,7 @@ fn manifest_log(bank: &ScreenedBank) -> RecordLog {
     RecordLog::new(hash_fields(&[b"screening", &bank.registry[0].get().to_be_bytes()]), 0)
 }
 
-impl ListRegistry {
+impl SanctionsListRegistry {
     pub(super) fn open(directory: PathBuf) -> Result<Self, ApiError> {
         fs::create_dir_all(&directory).map_err(|error| storage_error(&directory, &error))?;
         Ok(Self { directory })
@@ -84,7 +84,7 @@ impl ListRegistry {
         storage_error(&self.directory.join(name), &"the content does not match the hash")
     }
 
-    fn read_manifest(&self, record: &Transfer) -> Result<ListManifest, ApiError> {
+    fn read_manifest(&self, record: &Transfer) -> Result<SanctionsListManifest, ApiError> {
         let name = manifest_file_name(record.user_data_128);
         let file = self.read(&name)?;
         let is_intact = hash_fields(&[&file]) == record.user_data_128;
@@ -95,18 +95,18 @@ impl ListRegistry {
     }
 
     /// Reads and indexes the lists in force.
-    pub(super) fn load(&self, bank: &ScreenedBank) -> Result<LoadedLists, ApiError> {
+    pub(super) fn load(&self, bank: &ScreenedBank) -> Result<LoadedSanctionsLists, ApiError> {
         let records = manifest_log(bank).read(&*bank.ledger)?;
         let manifest =
             records.last().map(|record| self.read_manifest(record)).transpose()?.unwrap_or_default();
-        let read = |Registration { hash, .. }: &Registration| {
+        let read = |RegisteredSanctionsList { hash, .. }: &RegisteredSanctionsList| {
             let list = SanctionsList::parse(&self.read(hash)?).ok();
             list.filter(|list| list.hash == *hash).ok_or_else(|| self.hash_mismatch_error(hash))
         };
         let lists = manifest.lists.values().map(read).collect::<Result<_, _>>()?;
         let screener =
             Screener::new(lists).map_err(|_| ApiError::Unavailable("no list is registered".to_owned()))?;
-        Ok(LoadedLists { manifest, screener })
+        Ok(LoadedSanctionsLists { manifest, screener })
     }
 
     /// Returns every manifest, oldest first, with the ledger's record of it.
@@ -126,7 +126,7 @@ impl ListRegistry {
     pub(super) fn apply_list_change(
         &self,
         bank: &ScreenedBank,
-        change: &ListChange<'_>,
+        change: &SanctionsListChange<'_>,
     ) -> Result<(), ApiError> {
         let mut log = manifest_log(bank);
         let mut manifest = match log.read(&*bank.ledger)?.last().map(|record| self.read_manifest(record)) {
@@ -136,7 +136,7 @@ impl ListRegistry {
                     "{error}; restore the directory, or name the lists in `required_lists` and register them again"
                 )));
             }
-            Some(Err(_)) | None => ListManifest::default(),
+            Some(Err(_)) | None => SanctionsListManifest::default(),
         };
         let write = |name: &str, content: &[u8]| {
             write_atomically(&self.directory, name, content)
@@ -147,8 +147,11 @@ impl ListRegistry {
         if let Some(file) = change.file {
             let list = SanctionsList::parse(file).map_err(|error| ApiError::Invalid(error.to_string()))?;
             write(&list.hash, file)?;
-            let registration =
-                Registration { entries: list.entries.len(), hash: list.hash, registered_at: now_rfc3339() };
+            let registration = RegisteredSanctionsList {
+                entries: list.entries.len(),
+                hash: list.hash,
+                registered_at: now_rfc3339(),
+            };
             manifest.lists.insert(change.name.to_owned(), registration);
         } else if manifest.lists.remove(change.name).is_none() {
             return Err(ApiError::NotFound(format!("there is no list {}", change.name)));
@@ -177,7 +180,7 @@ impl ListRegistry {
 }
 
 /// A change to the lists in force.
-pub(super) struct ListChange<'a> {
+pub(super) struct SanctionsListChange<'a> {
     pub(super) name: &'a str,
     pub(super) file: Option<&'a [u8]>,
     pub(super) caller: &'a str,

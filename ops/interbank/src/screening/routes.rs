@@ -15,20 +15,20 @@ const CASES_PER_PAGE: usize = 200;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct ProposeRequest {
+struct ProposeCaseDecisionRequest {
     decision: CaseDecision,
     reason: String,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct ApproveRequest {
+struct ApproveCaseDecisionRequest {
     decision: CaseDecision,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct PayeeRequest {
+struct VerifyPayeeRequest {
     account: String,
     name: String,
 }
@@ -93,7 +93,7 @@ impl ScreeningService {
             ("POST", ["lists", name, "remove"]) => self.update_sanctions_list(name, None, request.caller)?,
             ("POST", ["rescreen"]) => lock_ignoring_poison(&self.state).is_rescreening_requested = true,
             ("GET", ["cases"]) => return self.list_cases(request),
-            (_, ["cases", id, action @ ..]) => return self.serve_case(request, id, action),
+            (_, ["cases", id, action @ ..]) => return self.handle_case_request(request, id, action),
             _ => return Err(ApiError::NotFound("no such route".to_owned())),
         }
         Ok(self.status_json())
@@ -120,18 +120,23 @@ impl ScreeningService {
         Ok(json!({"cases": page, "next": next}))
     }
 
-    fn serve_case(&self, request: &ApiRequest<'_>, id: &str, action: &[&str]) -> Result<Value, ApiError> {
+    fn handle_case_request(
+        &self,
+        request: &ApiRequest<'_>,
+        id: &str,
+        action: &[&str],
+    ) -> Result<Value, ApiError> {
         let mut cases = lock_ignoring_poison(&self.cases);
         match (request.method, action) {
             ("GET", []) => {}
             ("POST", ["propose"]) => {
-                let ProposeRequest { decision, reason } = request.parse_json_body()?;
+                let ProposeCaseDecisionRequest { decision, reason } = request.parse_json_body()?;
                 cases.propose_decision(id, decision, &reason, request.caller)?;
             }
             ("POST", ["approve"]) => {
                 cases.approve_decision(
                     id,
-                    request.parse_json_body::<ApproveRequest>()?.decision,
+                    request.parse_json_body::<ApproveCaseDecisionRequest>()?.decision,
                     request.caller,
                 )?;
             }
@@ -141,7 +146,7 @@ impl ScreeningService {
     }
 
     /// Compares a name with those of an account's holder. Only a close match discloses the holder's name.
-    fn verify_payee(&self, request: &PayeeRequest) -> Result<Value, ApiError> {
+    fn verify_payee(&self, request: &VerifyPayeeRequest) -> Result<Value, ApiError> {
         let entered = PreparedName::new(&request.name);
         if entered.is_empty() {
             return Err(ApiError::Invalid("name must contain letters or digits".to_owned()));

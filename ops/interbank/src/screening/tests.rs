@@ -124,7 +124,7 @@ fn days_from_now(days: i64) -> jiff::Timestamp {
 }
 
 #[test]
-fn nothing_is_clear_without_valid_lists() {
+fn no_payment_passes_screening_without_valid_sanctions_lists() {
     let (fixture, payment) =
         (ScreeningFixture::new(), sample_parties(ANNA_CUSTOMER, &["Anna Lindqvist", "Jonas Berg"]));
     assert_eq!(verdict_name(&fixture.start(""), &payment), "no_list");
@@ -152,7 +152,7 @@ fn nothing_is_clear_without_valid_lists() {
 }
 
 #[test]
-fn lost_lists_are_replaced_only_if_the_configuration_names_them() {
+fn lost_sanctions_lists_are_replaced_only_if_named_in_the_config() {
     let fixture = ScreeningFixture::new();
     fixture.start_with_list("");
     std::fs::remove_dir_all(fixture.path("lists")).unwrap();
@@ -162,7 +162,7 @@ fn lost_lists_are_replaced_only_if_the_configuration_names_them() {
 }
 
 #[test]
-fn second_person_closes_a_review() {
+fn closing_a_screening_case_needs_maker_checker_approval() {
     let (fixture, payment) =
         (ScreeningFixture::new(), sample_parties(ANNA_CUSTOMER, &["Anna Lindqvist", "Boris Vetroff"]));
     let screening = fixture.start_with_list("");
@@ -200,7 +200,7 @@ fn second_person_closes_a_review() {
 }
 
 #[test]
-fn new_list_rescreens_customers() {
+fn new_sanctions_list_triggers_customer_rescreening() {
     let fixture = ScreeningFixture::new();
     let screening = fixture.start_with_list("");
     let instant = |customer| PaymentParties {

@@ -163,7 +163,7 @@ pub(super) fn scan_valid_frames(
 }
 
 /// Removes what follows the last valid frame, which ends at `end`.
-pub(super) fn cut_torn_frame(segment: &JournalSegment, end: u64) -> io::Result<()> {
+pub(super) fn truncate_torn_frame(segment: &JournalSegment, end: u64) -> io::Result<()> {
     let size = segment.start + segment.file.metadata()?.len();
     if end > size || has_frame_after(segment, end, size)? {
         return Err(corrupt_journal_error(end.min(size)));

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex};
 
 /// The size and the age at which a segment takes no further frames.
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
-const SEGMENT_MS_MAX: i64 = 24 * 3_600_000;
+const SEGMENT_AGE_MS_MAX: i64 = 24 * 3_600_000;
 
 /// See the module documentation.
 pub(super) struct JournalSegments {
@@ -76,7 +76,7 @@ impl JournalSegments {
     pub(super) fn writable_segment(&self, end: u64, now_ms: i64) -> io::Result<Arc<JournalSegment>> {
         let last = lock_ignoring_poison(&self.last).clone();
         let (bytes, age_ms) = (end - last.start, now_ms.saturating_sub(last.created_ms));
-        if bytes == 0 || (bytes < SEGMENT_BYTES_MAX && age_ms < SEGMENT_MS_MAX) {
+        if bytes == 0 || (bytes < SEGMENT_BYTES_MAX && age_ms < SEGMENT_AGE_MS_MAX) {
             return Ok(last);
         }
         let next = open_for_writing(&self.directory, end, now_ms)?;
@@ -93,7 +93,7 @@ impl JournalSegments {
         }
         let last = lock_ignoring_poison(&self.last).clone();
         let end = journal::scan_valid_frames(&last, position.max(last.start), visit)?;
-        journal::cut_torn_frame(&last, end)?;
+        journal::truncate_torn_frame(&last, end)?;
         Ok(end)
     }
 

@@ -22,7 +22,7 @@ const BATCH_FILES_MAX: usize = 256;
 /// The size up to which a file takes a single read.
 const MESSAGE_BYTES_TYPICAL: usize = 4 << 10;
 /// The number of files of one listing. They are processed oldest first.
-const LISTED_FILES_MAX: usize = 65_536;
+const FILES_PER_INBOX_SCAN_MAX: usize = 65_536;
 
 /// See the module documentation.
 pub(crate) struct DirectoryTransport {
@@ -88,7 +88,7 @@ async fn import_inbox_files(inbox: &Path, engine: &Arc<PaymentEngine>) -> io::Re
         let metadata = entry.metadata().ok().filter(fs::Metadata::is_file)?;
         Some((metadata.modified().ok(), path))
     });
-    let mut files: Vec<_> = messages.take(LISTED_FILES_MAX).collect();
+    let mut files: Vec<_> = messages.take(FILES_PER_INBOX_SCAN_MAX).collect();
     files.sort_unstable();
     // A listing can repeat a name while files are renamed.
     files.dedup();

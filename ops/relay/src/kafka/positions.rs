@@ -16,7 +16,7 @@ const METADATA_TIMEOUT: Duration = Duration::from_secs(4);
 /// The key of every record, so that topic compaction retains the last one.
 pub(super) const POSITION_RECORD_KEY: &str = "position";
 /// Number of records to scan at the end of the topic. The window grows if it contains no committed record.
-const SCAN_RECORDS: i64 = 100;
+const INITIAL_TAIL_SCAN_RECORDS: i64 = 100;
 
 /// A record in the positions topic.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
@@ -160,21 +160,21 @@ impl PositionTopic {
         if begin == high_watermark {
             return Ok(None);
         }
-        let mut window = SCAN_RECORDS;
+        let mut window = INITIAL_TAIL_SCAN_RECORDS;
         loop {
             let from = begin.max(high_watermark - window);
-            let found = self.last_from(from);
+            let found = self.read_last_record_from_offset(from);
             // Otherwise the consumer would keep fetching for as long as the relay runs.
             self.consumer.unassign()?;
             let found = found?;
             if found.is_some() || from == begin {
                 return Ok(found);
             }
-            window *= SCAN_RECORDS;
+            window *= INITIAL_TAIL_SCAN_RECORDS;
         }
     }
 
-    fn last_from(&self, offset: i64) -> Result<Option<PositionRecord>, DeliveryError> {
+    fn read_last_record_from_offset(&self, offset: i64) -> Result<Option<PositionRecord>, DeliveryError> {
         self.assign_partition(&self.topic, 0, offset)?;
         let (mut last, mut received_at) = (None, Instant::now());
         while received_at.elapsed() < REQUEST_TIMEOUT {

@@ -24,7 +24,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 /// The maximum number of response bytes that are read.
 const RESPONSE_BYTES_MAX: usize = 16 << 10;
 /// The maximum number of response characters included in an error message.
-const EXCERPT_CHARS_MAX: usize = 200;
+const RESPONSE_EXCERPT_CHARS_MAX: usize = 200;
 
 /// An HTTP webhook endpoint. See the module documentation.
 pub(crate) struct WebhookEndpoint {
@@ -126,7 +126,7 @@ impl WebhookEndpoint {
         }
         let body =
             body.map(|body| String::from_utf8_lossy(&body.to_bytes()).trim().to_owned()).unwrap_or_default();
-        let excerpt: String = body.chars().take(EXCERPT_CHARS_MAX).collect();
+        let excerpt: String = body.chars().take(RESPONSE_EXCERPT_CHARS_MAX).collect();
         let hint = if status.is_redirection() { "; configure the URL that it redirects to" } else { "" };
         Err(DeliveryError {
             reason: describe_response(status, &excerpt) + hint,

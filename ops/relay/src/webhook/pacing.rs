@@ -104,12 +104,12 @@ impl RequestPacer {
         state.paused_until = state.paused_until.max(until);
     }
 
-    pub(super) fn slow_down(&self) {
+    pub(super) fn halve_concurrency(&self) {
         let mut state = self.lock_state();
         state.parallel = state.parallel.div_ceil(2);
     }
 
-    pub(super) fn speed_up(&self) {
+    pub(super) fn increment_concurrency(&self) {
         let mut state = self.lock_state();
         state.parallel = self.parallel_max.min(state.parallel + 1);
     }

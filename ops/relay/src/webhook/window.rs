@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 /// No further page is accepted while this many events are in flight.
-const EVENTS_MAX: usize = 1_024;
+const IN_FLIGHT_EVENTS_MAX: usize = 1_024;
 
 /// A page with events still in flight.
 struct InFlightPage {
@@ -41,7 +41,7 @@ pub(crate) struct DeliveryPosition {
 impl DeliveryWindow {
     /// Returns whether the window can accept another page.
     pub(crate) fn has_capacity(&self) -> bool {
-        self.waiting.is_empty() && self.in_flight < EVENTS_MAX
+        self.waiting.is_empty() && self.in_flight < IN_FLIGHT_EVENTS_MAX
     }
 
     /// Adds a page to the window.
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn position_does_not_pass_the_slowest_event() {
+    fn position_does_not_advance_past_an_undelivered_event() {
         let mut window = DeliveryWindow::default();
         window.push_page(sample_page("a", &["1", "2"]));
         window.push_page(sample_page("b", &["3"]));

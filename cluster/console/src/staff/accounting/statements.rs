@@ -1,6 +1,6 @@
 //! The balance sheet, the income statement and the daily journal.
 
-use super::{chart_of_accounts_or_notice, render_accounting_error, separate_connection_error};
+use super::{chart_of_accounts_or_notice, propagate_connection_error, render_accounting_error};
 use crate::error::Error;
 use crate::i18n::MessageCatalog;
 use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
@@ -36,7 +36,7 @@ async fn report_page<T: Send + Sync + 'static>(
     // The result is cached with the chart that it refers to, because the file may change in the meantime.
     let key = format!("{} {dates:?}", session.path);
     let found = session.cached_aggregate(key, FreshnessPolicy::UntilChanged, move |books| {
-        Ok((chart.clone(), separate_connection_error(load(books, &chart))?))
+        Ok((chart.clone(), propagate_connection_error(load(books, &chart))?))
     });
     let found = found.await?;
     let body = html! {

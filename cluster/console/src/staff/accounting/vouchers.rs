@@ -1,7 +1,7 @@
 //! Manual journal vouchers: the form for a new one, and the posted ones of a period.
 
 use crate::bank_settings::BankSettings;
-use crate::components::{StatusTone, render_badge};
+use crate::components::{StatusColour, render_badge};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, TableColumn};
@@ -36,12 +36,15 @@ const FORM_LINE_COUNT: usize = 6;
 const ACCOUNTS_PER_CODE_MAX: u64 = 20;
 
 /// The bank's own accounts, each with its name in the chart.
-type NamedAccounts = Vec<(AccountId, String)>;
+type NamedInternalAccounts = Vec<(AccountId, String)>;
 
-fn fetch_named_accounts(books: &dyn Connection, chart: &Chart) -> Result<NamedAccounts, ConnectionError> {
+fn fetch_named_accounts(
+    books: &dyn Connection,
+    chart: &Chart,
+) -> Result<NamedInternalAccounts, ConnectionError> {
     let mut named = Vec::new();
     for line in books.trial_balance(None)? {
-        let index = chart.index_of(fen_accounting::BalanceSource::Code(line.code));
+        let index = chart.index_of(fen_accounting::ChartMappingKey::Code(line.code));
         let Some(index) =
             index.filter(|_| line.code < CONTROL_CODE && line.accounts <= ACCOUNTS_PER_CODE_MAX)
         else {
@@ -49,7 +52,7 @@ fn fetch_named_accounts(books: &dyn Connection, chart: &Chart) -> Result<NamedAc
         };
         let entry = &chart.accounts[index];
         let accounts =
-            super::separate_connection_error(balances::accounts_with_code(books, line.ledger, line.code))?
+            super::propagate_connection_error(balances::accounts_with_code(books, line.ledger, line.code))?
                 .unwrap_or_default();
         let own = accounts.iter().filter(|account| {
             entry.kind != AccountKind::Liability
@@ -62,7 +65,7 @@ fn fetch_named_accounts(books: &dyn Connection, chart: &Chart) -> Result<NamedAc
 }
 
 /// Returns the named accounts, and whether they are still being looked up.
-async fn cached_named_accounts(session: &Session) -> (NamedAccounts, bool) {
+async fn cached_named_accounts(session: &Session) -> (NamedInternalAccounts, bool) {
     let Some(chart) = BankSettings::current().chart.clone() else { return (Vec::new(), false) };
     let found = session
         .cached_aggregate("named accounts", FreshnessPolicy::UntilChanged, move |books| {
@@ -120,7 +123,7 @@ fn parse_account(text: &str) -> Option<AccountId> {
 
 fn render_voucher_form(
     session: &Session,
-    (accounts, refresh): (&NamedAccounts, Option<&str>),
+    (accounts, refresh): (&NamedInternalAccounts, Option<&str>),
     input: FormInput<'_>,
 ) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().reports);
@@ -130,7 +133,7 @@ fn render_voucher_form(
         let cell = |(field, label): (&str, &str)| {
             let (name, is_account) = (format!("{field}{line}"), field == "account");
             html! {
-                input name=(name) value=(input.submitted_or_initial(&name, "")) aria-label=(format!("{label} {line}")) autocomplete="off"
+                input name=(name) value=(input.submitted_or_initial_value(&name, "")) aria-label=(format!("{label} {line}")) autocomplete="off"
                     list=[is_account.then_some("accounts")] inputmode=[(!is_account).then_some("decimal")]
                     aria-invalid=[input.error_for(&name).map(|_| "true")];
             }
@@ -147,7 +150,11 @@ fn render_voucher_form(
     layout::render_post_form(session, VOUCHERS_URL_PATH, &fields)
 }
 
-fn render_posted_vouchers(session: &Session, vouchers: &[PostedVoucher], accounts: &NamedAccounts) -> Markup {
+fn render_posted_vouchers(
+    session: &Session,
+    vouchers: &[PostedVoucher],
+    accounts: &NamedInternalAccounts,
+) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().reports);
     let columns = [staff.day, strings.narrative, staff.postings, staff.action].map(TableColumn::Text);
     let row = |posted: &PostedVoucher| {
@@ -161,7 +168,7 @@ fn render_posted_vouchers(session: &Session, vouchers: &[PostedVoucher], account
             " " (show::money(voucher.ledger, line.amount))
         } } };
         let action = if posted.is_reversed {
-            render_badge(StatusTone::Neutral, staff.reversed)
+            render_badge(StatusColour::Neutral, staff.reversed)
         } else if session.has_permission(Permission::Pay) {
             let button = html! { button.grave { (staff.reverse_confirm) } };
             layout::render_confirmable_action(
@@ -177,7 +184,7 @@ fn render_posted_vouchers(session: &Session, vouchers: &[PostedVoucher], account
         };
         vec![show::render_date_cell(posted.booked_on), html! { (voucher.narrative) }, lines, action]
     };
-    layout::render_stacking_table(&columns, &vouchers.iter().rev().map(row).collect::<Vec<_>>())
+    layout::render_responsive_table(&columns, &vouchers.iter().rev().map(row).collect::<Vec<_>>())
 }
 
 /// Validates the entered lines, each an account, a debit and a credit. The first account sets the currency.

@@ -20,7 +20,7 @@ use fen_customers::{ContactNote, CustomerDetails, DetailField};
 use fen_json::collections::{CollectionCase, PaymentPromise};
 use fen_terms::shown::{currency, money};
 use fen_workflows::collections;
-use fen_workflows::formatting::{format_id, format_input};
+use fen_workflows::formatting::{format_amount_for_input, format_id};
 use maud::{Markup, html};
 
 /// The actions on a case.
@@ -134,7 +134,7 @@ fn render_promises(case: &CollectionCase) -> Markup {
             html! { (money(case.ledger, promise.paid.0)) },
         ]
     };
-    layout::render_stacking_table(&columns, &case.promises.iter().rev().map(row).collect::<Vec<_>>())
+    layout::render_responsive_table(&columns, &case.promises.iter().rev().map(row).collect::<Vec<_>>())
 }
 
 /// Renders the borrower's contact notes, including those on their other loans.
@@ -149,7 +149,7 @@ fn render_contact_notes(details: &CustomerDetails) -> Markup {
             html! { (note.author) },
         ]
     };
-    layout::render_stacking_table(&columns, &details.contact_notes().iter().map(row).collect::<Vec<_>>())
+    layout::render_responsive_table(&columns, &details.contact_notes().iter().map(row).collect::<Vec<_>>())
 }
 
 fn render_case_form(
@@ -166,7 +166,7 @@ fn render_case_form(
         },
         CaseForm::Promise => html! {
             p.quiet { (strings.promise_help) }
-            (input.render_required_field(staff.amount, "amount", FieldKind::Amount(case.ledger), &format_input(case.ledger, case.overdue.0.unsigned_abs())))
+            (input.render_required_field(staff.amount, "amount", FieldKind::Amount(case.ledger), &format_amount_for_input(case.ledger, case.overdue.0.unsigned_abs())))
             (input.render_required_field(strings.pay_by, "due_on", FieldKind::Date, ""))
         },
         CaseForm::Assign => html! {

@@ -82,7 +82,7 @@ pub(super) async fn work_list_page(session: Session, query: PageQuery) -> PageRe
     let table = render_work_list(&session, &list, &contacts, is_dues);
     let body = html! {
         (render_tabs(strings.title, &[(view(""), strings.overdue, !is_dues), (view("due"), strings.falling_due, is_dues)]))
-        form method="get" action=(WORK_LIST_URL_PATH) { (selection_fields(&session, &query)) (filter) button.plain { (session.messages().staff.show) } }
+        form method="get" action=(WORK_LIST_URL_PATH) { (render_work_list_filters(&session, &query)) (filter) button.plain { (session.messages().staff.show) } }
         @if let Some(missing) = missing { (missing) }
         @if list.loans.is_empty() {
             (layout::render_message(MessageSeverity::Success, &html! { p { (strings.none_match) } }))
@@ -107,7 +107,7 @@ pub(super) async fn work_list_page(session: Session, query: PageQuery) -> PageRe
 }
 
 /// Renders the fields that differ between the two lists.
-fn selection_fields(session: &Session, query: &PageQuery) -> Markup {
+fn render_work_list_filters(session: &Session, query: &PageQuery) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().collections);
     if is_upcoming_dues_view(query) {
         let choices = DAYS_AHEAD_CHOICES.map(|days| (days.to_string(), days.to_string()));
@@ -166,7 +166,7 @@ fn render_work_list(
             render_last_promise_and_reminder(session, case),
         ]
     };
-    layout::render_stacking_table(&columns, &list.loans.iter().zip(contacts).map(row).collect::<Vec<_>>())
+    layout::render_responsive_table(&columns, &list.loans.iter().zip(contacts).map(row).collect::<Vec<_>>())
 }
 
 /// Renders a case's latest promise and reminder.

@@ -4,7 +4,7 @@ use crate::i18n::{MessageTemplate, Staff, fill};
 use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
 use fen_payments::reason::ItemError;
-use fen_payments::repeats::{DuplicateItem, NewPayment};
+use fen_payments::repeats::{DuplicateItem, NonDuplicatePayment};
 use fen_payments::values::{currency_code, format_money};
 use fen_terms::Day;
 use fen_terms::shown::{count, decimal};
@@ -12,7 +12,7 @@ use fen_workflows::files::FileCheckResult;
 use maud::{Markup, html};
 
 /// The parameters with which the file is submitted.
-pub(super) struct SubmitParameters<'a> {
+pub(super) struct FileSubmissionParameters<'a> {
     pub(super) upload: String,
     pub(super) rules: &'a str,
     pub(super) message_id: &'a str,
@@ -21,7 +21,7 @@ pub(super) struct SubmitParameters<'a> {
 pub(super) fn render_check_result_page(
     session: &Session,
     check: &FileCheckResult,
-    parameters: &SubmitParameters<'_>,
+    parameters: &FileSubmissionParameters<'_>,
     payee_check: &Markup,
 ) -> Markup {
     let strings = &session.messages().staff;
@@ -136,7 +136,7 @@ fn render_duplicate_items(strings: &Staff, check: &FileCheckResult) -> Markup {
             html! { (repeat.earlier_message_id) },
         ]
     };
-    let new = |new: &NewPayment| {
+    let new = |new: &NonDuplicatePayment| {
         vec![
             html! { (new.position) },
             html! { (new.id) },
@@ -156,7 +156,7 @@ fn render_duplicate_items(strings: &Staff, check: &FileCheckResult) -> Markup {
 fn render_submit_form(
     session: &Session,
     check: &FileCheckResult,
-    parameters: &SubmitParameters<'_>,
+    parameters: &FileSubmissionParameters<'_>,
 ) -> Markup {
     let strings = &session.messages().staff;
     let fields = html! {

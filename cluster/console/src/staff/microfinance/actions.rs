@@ -24,7 +24,7 @@ use fen_workflows::order::change_agreement;
 use maud::{Markup, html};
 
 /// The fields that can identify a form's subject.
-const SUBJECT_FIELDS: [&str; 6] =
+const TARGET_ID_FIELDS: [&str; 6] =
     ["account_id", "loan_id", "guarantor_account_id", "owner_account_id", "collateral_id", "product_id"];
 
 /// A visible field: its name, its label, its type, and its initial value or `None` if it is optional.
@@ -183,7 +183,7 @@ pub(super) fn render_row_action(
 }
 
 /// Renders the form that sets how cover lowers a product's provisions.
-pub(in crate::staff) fn cover_policy_form(session: &Session, product: &str) -> Markup {
+pub(in crate::staff) fn provision_relief_policy_form(session: &Session, product: &str) -> Markup {
     render_permitted_forms(
         session,
         &[MicrofinanceForm::SetCoverPolicy],
@@ -223,7 +223,7 @@ fn rejection_to_form_error(command: MicrofinanceForm, status: MicrofinanceStatus
     }
     let visible = visible_fields(command).into_iter().find(|(name, ..)| *name == status.field());
     let label = visible.map_or_else(
-        || show::display_term(status.field().trim_end_matches("_id")),
+        || show::localized_ledger_term(status.field().trim_end_matches("_id")),
         |(_, label, ..)| label.to_owned(),
     );
     FormError::for_field(status.field(), format!("{label}: {}.", status.reason()))
@@ -282,7 +282,7 @@ pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> Page
             Ok(redirect_with_flash(session, &result_page_url(command, account, loan, product), &message))
         }
         Err(error) => {
-            let subject = SUBJECT_FIELDS.map(|field| (field, posted.field_text(field).to_owned()));
+            let subject = TARGET_ID_FIELDS.map(|field| (field, posted.field_text(field).to_owned()));
             let products = if command == MicrofinanceForm::Disburse {
                 product_choices(session).await
             } else {

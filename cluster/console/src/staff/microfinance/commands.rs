@@ -10,7 +10,7 @@ use fen_book::{AccountId, Amount};
 use fen_terms::Percent;
 use fen_workflows::formatting::parse_grouped_amount;
 use fen_workflows::input;
-use fen_workflows::order::numbers_in_slot;
+use fen_workflows::order::candidate_numbers_in_slot;
 use std::collections::BTreeMap;
 
 /// The operations that have a form.
@@ -121,7 +121,7 @@ impl SubmittedFields {
             year_days: 365,
             sale_code: self.parse_count("sale_code")?,
         };
-        let loan_id = numbers_in_slot(self.account, self.id).next().unwrap_or(self.id);
+        let loan_id = candidate_numbers_in_slot(self.account, self.id).next().unwrap_or(self.id);
         Ok(MicrofinanceAction::Disburse { loan_id, product_id: self.parse_id("product_id")?, terms })
     }
 

@@ -5,7 +5,7 @@ use super::commands::MicrofinanceForm;
 use crate::components::render_labelled_values;
 use crate::error::Error;
 use crate::i18n::fill;
-use crate::layout::{self, TableColumn, render_key_metrics, render_stacking_table};
+use crate::layout::{self, TableColumn, render_key_metrics, render_responsive_table};
 use crate::session::Session;
 use crate::staff::forms::PageResult;
 use crate::staff::show::{self, parse_path_id};
@@ -23,11 +23,11 @@ fn render_account_link(account: Id) -> Markup {
     show::account_with_holder(AccountId::new(account.0))
 }
 
-fn account_security_link(account: Id, label: &str) -> Markup {
+fn account_collateral_link(account: Id, label: &str) -> Markup {
     show::render_link(&format!("/console/accounts/{}/security", format_id(account.0)), label)
 }
 
-pub(super) async fn loan_security_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
+pub(super) async fn loan_collateral_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
     let loan = parse_path_id(&loan_param)?;
     let found = session
@@ -65,7 +65,7 @@ pub(super) async fn loan_security_page(session: Session, Path(loan_param): Path<
         (render_labelled_values(&parties))
         (layout::render_action_row(&html! {
             @if security.principal.0 > 0 || security.overdue.0 > 0 { (render_permitted_forms(&session, &commands, &loan_preset_fields(&security), &[])) }
-            (account_security_link(security.account_id, strings.account_security))
+            (account_collateral_link(security.account_id, strings.account_security))
         }))
         h2 { (strings.guarantors) }
         (render_guarantors(&session, &security))
@@ -103,7 +103,7 @@ fn render_guarantors(session: &Session, security: &LoanSecurityResponse) -> Mark
         } });
         cells
     };
-    render_stacking_table(&columns, &security.guarantees.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(&columns, &security.guarantees.iter().map(row).collect::<Vec<_>>())
 }
 
 fn render_pledges(session: &Session, security: &LoanSecurityResponse) -> Markup {
@@ -122,17 +122,20 @@ fn render_pledges(session: &Session, security: &LoanSecurityResponse) -> Markup 
             ("collateral_id", format_id(pledge.collateral_id.0)),
         ]);
         vec![
-            account_security_link(pledge.owner_account_id, &format_id(pledge.collateral_id.0)),
+            account_collateral_link(pledge.owner_account_id, &format_id(pledge.collateral_id.0)),
             render_account_link(pledge.owner_account_id),
             html! { (money(security.ledger, pledge.amount.0)) },
             html! { (money(security.ledger, pledge.cover.0)) },
             render_row_action(session, MicrofinanceForm::ReleaseCollateral, &subject),
         ]
     };
-    render_stacking_table(&columns, &security.pledges.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(&columns, &security.pledges.iter().map(row).collect::<Vec<_>>())
 }
 
-pub(super) async fn account_security_page(session: Session, Path(account_param): Path<String>) -> PageResult {
+pub(super) async fn account_collateral_page(
+    session: Session,
+    Path(account_param): Path<String>,
+) -> PageResult {
     let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
     let account = AccountId::new(parse_path_id(&account_param)?);
     let found = session
@@ -165,7 +168,7 @@ pub(super) async fn account_security_page(session: Session, Path(account_param):
         h2 { (strings.collateral) }
         (render_collateral_register(&session, ledger, &security.collateral))
         h2 { (strings.guarantees_given) }
-        (render_stacking_table(&columns, &given.collect::<Vec<_>>()))
+        (render_responsive_table(&columns, &given.collect::<Vec<_>>()))
         h2 { (strings.group) }
         @if members.is_empty() { p.quiet { (strings.no_group) } }
         ul.people { @for (index, member) in members.iter().enumerate() {
@@ -195,5 +198,5 @@ fn render_collateral_register(session: &Session, ledger: u32, collateral: &[Coll
             html! { @for valuation in &item.valuations { div { (show::render_date_cell(valuation.on.0)) " " (money(ledger, valuation.value.0)) } } },
         ]
     };
-    render_stacking_table(&columns, &collateral.iter().map(row).collect::<Vec<_>>())
+    render_responsive_table(&columns, &collateral.iter().map(row).collect::<Vec<_>>())
 }

@@ -2,7 +2,7 @@
 
 use super::actions::{product_choices, render_permitted_forms};
 use super::commands::MicrofinanceForm;
-use crate::components::{StatusTone, render_badge, render_labelled_values, render_share_bar};
+use crate::components::{StatusColour, render_badge, render_labelled_values, render_share_bar};
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, TableColumn, render_key_metrics};
 use crate::session::Session;
@@ -34,7 +34,7 @@ pub(in crate::staff) fn takings_loan_page(session: &Session, loan: &TakingsLoanR
         (staff.past_due, html! { span.bad-word[loan.overdue.0 > 0] { (amount(loan.overdue)) } }),
         (
             staff.paid_so_far,
-            html! { (amount(loan.repaid)) " " small { (format_percentage(loan.repaid.0, total)) } (render_share_bar(StatusTone::Neutral, loan.repaid.0, total)) },
+            html! { (amount(loan.repaid)) " " small { (format_percentage(loan.repaid.0, total)) } (render_share_bar(StatusColour::Neutral, loan.repaid.0, total)) },
         ),
     ];
     if let Some(day) = loan.next_due_on {
@@ -71,7 +71,7 @@ pub(in crate::staff) fn takings_loan_page(session: &Session, loan: &TakingsLoanR
         p.badges {
             (render_loan_status(loan)) " "
             @if loan.class != "normal" { (show::status_badge(&loan.class)) " " }
-            (render_badge(StatusTone::Neutral, strings.repaid_from_takings))
+            (render_badge(StatusColour::Neutral, strings.repaid_from_takings))
         }
         (render_key_metrics(&metrics))
         (render_labelled_values(&terms))
@@ -109,7 +109,7 @@ fn takings_loan_table(loans: &[TakingsLoanResponse]) -> Markup {
             .chain([loan.amount, loan.owed, loan.overdue].map(|sum| html! { (money(loan.ledger, sum.0)) }))
             .collect()
     };
-    layout::render_stacking_table(&columns, &loans.iter().map(row).collect::<Vec<_>>())
+    layout::render_responsive_table(&columns, &loans.iter().map(row).collect::<Vec<_>>())
 }
 
 /// Renders a customer's takings loans, and for each account the form for a new one and a link to its security.

@@ -5,7 +5,7 @@ use super::quality::{render_quality_by_group, render_trend_charts, report_ledger
 use super::{
     CHART_MONTHS, format_basis_points_as_percent, format_optional_percent, parse_percent_hundredths,
 };
-use crate::components::{StatusTone, render_badge, render_share_bar, render_toolbar};
+use crate::components::{StatusColour, render_badge, render_share_bar, render_toolbar};
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
@@ -23,13 +23,13 @@ use fen_workflows::formatting::format_percentage;
 use maud::{Markup, html};
 
 /// The tone of each of the [`DAYS_PAST_DUE_BUCKETS`].
-const BUCKET_TONES: [StatusTone; 6] = [
-    StatusTone::Good,
-    StatusTone::Careful,
-    StatusTone::Serious,
-    StatusTone::Serious,
-    StatusTone::Bad,
-    StatusTone::Bad,
+const AGEING_BUCKET_COLOURS: [StatusColour; 6] = [
+    StatusColour::Good,
+    StatusColour::Careful,
+    StatusColour::Serious,
+    StatusColour::Serious,
+    StatusColour::Bad,
+    StatusColour::Bad,
 ];
 
 struct DashboardReports {
@@ -94,9 +94,9 @@ fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityR
     let non_performing: i128 = products().map(|product| product.non_performing().get()).sum();
     let provisions: i128 = products().map(|product| product.open.provision.get()).sum();
     let noted = |value: &str, note: Option<Markup>| html! { (value) @if let Some(note) = note { " " small.note { (note) } } };
-    let change = |tone: StatusTone, difference: i128, size: &str| {
+    let change = |tone: StatusColour, difference: i128, size: &str| {
         let sign = if difference < 0 { "−" } else { "+" };
-        html! { (render_badge(if difference == 0 { StatusTone::Neutral } else { tone }, &format!("{sign}{size}"))) " " (strings.since_month_end) }
+        html! { (render_badge(if difference == 0 { StatusColour::Neutral } else { tone }, &format!("{sign}{size}"))) " " (strings.since_month_end) }
     };
     let risk = |of: fn(&QualityRow) -> Option<&str>| {
         let note = before.map(|before| {
@@ -105,13 +105,13 @@ fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityR
                 strings.points,
                 points = format_basis_points_as_percent(difference.abs()).trim_end_matches(" %")
             );
-            change(if difference > 0 { StatusTone::Bad } else { StatusTone::Good }, difference, &size)
+            change(if difference > 0 { StatusColour::Bad } else { StatusColour::Good }, difference, &size)
         });
         noted(&format_optional_percent(of(now)), note)
     };
     let growth = before.filter(|before| before.principal.0 > 0).map(|before| {
         let difference = now.principal.0 - before.principal.0;
-        change(StatusTone::Neutral, difference, &format_percentage(difference.abs(), before.principal.0))
+        change(StatusColour::Neutral, difference, &format_percentage(difference.abs(), before.principal.0))
     });
     let last_month = |value: String| html! { (fill!(strings.last_month, value)) };
     let last_rate =
@@ -147,9 +147,9 @@ fn render_ageing_table(now: &QualityRow) -> Markup {
         TableColumn::Number(staff.principal),
         TableColumn::Number(staff.share),
     ];
-    let rows = DAYS_PAST_DUE_BUCKETS.iter().zip(BUCKET_TONES).zip(&now.ageing).map(|((name, tone), principal)| {
+    let rows = DAYS_PAST_DUE_BUCKETS.iter().zip(AGEING_BUCKET_COLOURS).zip(&now.ageing).map(|((name, tone), principal)| {
         vec![
-            render_badge(tone, &super::bucket_name(name)),
+            render_badge(tone, &super::ageing_bucket_label(name)),
             html! { (money(now.ledger, principal.0)) },
             html! { (format_percentage(principal.0, now.principal.0)) (render_share_bar(tone, principal.0, now.principal.0)) },
         ]

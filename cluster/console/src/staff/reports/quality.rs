@@ -2,7 +2,7 @@
 
 use super::{
     format_basis_points_as_percent, format_optional_percent, group_heading, group_name,
-    parse_percent_hundredths, row_date,
+    parse_percent_hundredths, report_row_date,
 };
 use crate::charts::{self, Chart, Series};
 use crate::i18n::MessageCatalog;
@@ -70,7 +70,7 @@ pub(super) fn render_trend_charts(history: &PortfolioQuality, ledger: u32) -> Ma
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let (rows, today) = (rows_by_date(history, ledger), history.business_date.map(|date| date.0));
     let days: Vec<String> =
-        rows.iter().map(|row| row_date(row.month_end.map(|date| date.0), today)).collect();
+        rows.iter().map(|row| report_row_date(row.month_end.map(|date| date.0), today)).collect();
     // Flows are totals of a month, so their bars are labelled with the month and not with its last day.
     let months: Vec<String> = days.iter().map(|day| day.get(..7).unwrap_or(day).to_owned()).collect();
     let series = |name: &str, of: fn(&QualityRow) -> i128| Series {

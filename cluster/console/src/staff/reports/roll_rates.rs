@@ -1,7 +1,7 @@
 //! Roll rates: where the principal of each ageing bucket went during a month.
 
-use super::{bucket_name, format_optional_percent, render_report_sections};
-use crate::components::{StatusTone, render_badge};
+use super::{ageing_bucket_label, format_optional_percent, render_report_sections};
+use crate::components::{StatusColour, render_badge};
 use crate::i18n::MessageCatalog;
 use crate::layout::{TableColumn, render_scrolling_table};
 use fen_book::collections::{DAYS_PAST_DUE_BUCKETS, GroupBy, ROLL_RATE_STATES};
@@ -17,19 +17,19 @@ pub(super) fn render(by: GroupBy, rates: &RollRates) -> Markup {
 }
 
 /// Returns whether a move is an improvement, a deterioration or neither.
-fn transition_tone(from: &str, to: &str) -> StatusTone {
+fn roll_rate_cell_colour(from: &str, to: &str) -> StatusColour {
     let position = |name: &str| DAYS_PAST_DUE_BUCKETS.iter().position(|bucket| *bucket == name);
     match (position(from), position(to)) {
-        (Some(from), Some(to)) if to > from => StatusTone::Bad,
-        (Some(from), Some(to)) if to < from => StatusTone::Good,
-        _ if to == "repaid" => StatusTone::Good,
-        _ => StatusTone::from_status_name(to),
+        (Some(from), Some(to)) if to > from => StatusColour::Bad,
+        (Some(from), Some(to)) if to < from => StatusColour::Good,
+        _ if to == "repaid" => StatusColour::Good,
+        _ => StatusColour::from_status_name(to),
     }
 }
 
 fn render_roll_rate_matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
-    let names = ROLL_RATE_STATES.map(bucket_name);
+    let names = ROLL_RATE_STATES.map(ageing_bucket_label);
     let mut columns = vec![TableColumn::Text(strings.at_month_start), TableColumn::Number(staff.principal)];
     columns.extend(names.iter().map(|name| TableColumn::Number(name)));
     let row = |from: &str| -> Vec<Markup> {
@@ -38,12 +38,15 @@ fn render_roll_rate_matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
             let found = outgoing().find(|row| row.to == *to);
             found
                 .map(|row| {
-                    render_badge(transition_tone(from, to), &format_optional_percent(row.percent.as_deref()))
+                    render_badge(
+                        roll_rate_cell_colour(from, to),
+                        &format_optional_percent(row.percent.as_deref()),
+                    )
                 })
                 .unwrap_or_default()
         };
         let principal: i128 = outgoing().map(|row| row.principal.0).sum();
-        let head = [html! { span.day { (bucket_name(from)) } }, html! { (money(ledger, principal)) }];
+        let head = [html! { span.day { (ageing_bucket_label(from)) } }, html! { (money(ledger, principal)) }];
         head.into_iter().chain(ROLL_RATE_STATES.iter().map(cell)).collect()
     };
     let used = DAYS_PAST_DUE_BUCKETS.into_iter().filter(|from| moves.iter().any(|row| row.from == *from));

@@ -13,7 +13,7 @@ use maud::{Markup, html};
 use std::collections::BTreeMap;
 
 /// The maximum number of curves in the chart. With more vintages, it shows an even selection.
-const CURVES_MAX: usize = 6;
+const VINTAGE_CURVES_MAX: usize = 6;
 
 pub(super) fn render(by: GroupBy, curves: &VintageCurves) -> Markup {
     html! {
@@ -32,7 +32,7 @@ fn render_vintage_section(ledger: u32, points: &[&VintagePoint]) -> Markup {
     let labels: Vec<String> = (0..=oldest).map(|months| months.to_string()).collect();
     // A curve starts at the origin, so a vintage that is older than the first month-end report has none.
     let complete: Vec<_> = vintages.iter().filter(|(_, curve)| curve.contains_key(&0)).collect();
-    let series: Vec<Series> = (complete.iter().step_by(complete.len().div_ceil(CURVES_MAX).max(1)))
+    let series: Vec<Series> = (complete.iter().step_by(complete.len().div_ceil(VINTAGE_CURVES_MAX).max(1)))
         .map(|(vintage, curve)| Series {
             name: (**vintage).to_owned(),
             values: curve

@@ -1,7 +1,7 @@
 //! The general ledger for the REST API: journal vouchers, financial statements and the daily journal, as JSON.
 
 use super::{ServiceError, UserWorkflows};
-use fen_accounting::named::{self, FinancialStatement, NamedLine, Section};
+use fen_accounting::named::{self, FinancialStatement, FinancialStatementLine, FinancialStatementSection};
 use fen_accounting::{AccountingError, Chart, journal};
 use fen_connection::ErrorCode;
 use fen_terms::Day;
@@ -34,8 +34,8 @@ fn accounting_to_service_error(error: AccountingError) -> ServiceError {
 }
 
 fn statements_json(statements: &[FinancialStatement]) -> Value {
-    let line = |line: &NamedLine| json!({"number": line.number, "name": line.name, "amount": line.amount.to_string()});
-    let section = |section: &Section| {
+    let line = |line: &FinancialStatementLine| json!({"number": line.number, "name": line.name, "amount": line.amount.to_string()});
+    let section = |section: &FinancialStatementSection| {
         let lines: Vec<Value> = section.lines.iter().map(line).collect();
         json!({"kind": section.kind.name(), "lines": lines, "total": section.total.to_string()})
     };

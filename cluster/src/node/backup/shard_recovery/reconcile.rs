@@ -9,7 +9,7 @@
 //! An outgoing reservation on a suspense account is voided unless it was posted. Its customer cannot post it, and on a
 //! split shard it would never expire, because no slot owns it.
 
-use super::steps::ObservedStep;
+use super::steps::LostShardStep;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::shard::books::ShardLedger;
@@ -85,7 +85,7 @@ pub(super) fn directory_update_commands(
         });
     }
     let mut since = before.grants;
-    while let Some(update) = now.access.next_shard_update(since).filter(|_| since < shard.grants) {
+    while let Some(update) = now.access.next_grants_update(since).filter(|_| since < shard.grants) {
         let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
         commands.push(PackedCommand { kind: kind::REPLACE_GRANTS, body });
         since = update.version;
@@ -108,7 +108,7 @@ pub(super) fn directory_update_commands(
 pub(super) fn plan_reconciliation(
     open: &dyn Fn() -> io::Result<ShardLedger>,
     updates: &[PackedCommand],
-    steps: &[ObservedStep],
+    steps: &[LostShardStep],
     suspense: &[AccountId],
 ) -> io::Result<Result<ReconciliationPlan, UnreconciledTransfer>> {
     let mut substitutes = BTreeMap::new();
@@ -124,9 +124,9 @@ pub(super) fn plan_reconciliation(
             attempt.apply(update.kind, update.body.clone())?;
         }
         for step in steps {
-            attempt.repeat_observed_step(step)?;
+            attempt.replay_lost_shard_step(step)?;
         }
-        attempt.void_suspended_reservations()?;
+        attempt.void_suspense_reservations()?;
         let ReconciliationAttempt { books, commands, transfers, rejected, .. } = attempt;
         if rejected.is_empty() {
             return Ok(Ok(ReconciliationPlan { commands, transfers, digest: books.state_digest() }));
@@ -197,12 +197,12 @@ impl ReconciliationAttempt<'_> {
         self.rejected.iter().any(|(transfer, _)| transfer.id == id)
     }
 
-    fn repeat_observed_step(&mut self, step: &ObservedStep) -> io::Result<()> {
+    fn replay_lost_shard_step(&mut self, step: &LostShardStep) -> io::Result<()> {
         match *step {
-            ObservedStep::Received { pair, transfer, amount } => {
-                self.repeat_incoming_transfer(pair, &transfer, amount)
+            LostShardStep::Received { pair, transfer, amount } => {
+                self.replay_incoming_transfer(pair, &transfer, amount)
             }
-            ObservedStep::EndedLeg { pair, end } => {
+            LostShardStep::EndedLeg { pair, end } => {
                 let results = records::unpack_results(
                     &self.apply(kind::END_LEG_ON_TARGET, steps::encode_step(pair, &[end]))?,
                 );
@@ -215,14 +215,14 @@ impl ReconciliationAttempt<'_> {
                     Err(rejected_step_error("end", end.id))
                 }
             }
-            ObservedStep::Sent { target, transfer, amount } => {
-                self.repeat_outgoing_transfer(target, &transfer, amount)
+            LostShardStep::Sent { target, transfer, amount } => {
+                self.replay_outgoing_transfer(target, &transfer, amount)
             }
-            ObservedStep::Ended(end) => self.end_reservation(end),
+            LostShardStep::Ended(end) => self.end_reservation(end),
         }
     }
 
-    fn repeat_incoming_transfer(
+    fn replay_incoming_transfer(
         &mut self,
         pair: (u32, u32),
         transfer: &Transfer,
@@ -257,7 +257,7 @@ impl ReconciliationAttempt<'_> {
         Ok(())
     }
 
-    fn repeat_outgoing_transfer(
+    fn replay_outgoing_transfer(
         &mut self,
         target: u32,
         transfer: &Transfer,
@@ -335,7 +335,7 @@ impl ReconciliationAttempt<'_> {
         Ok(())
     }
 
-    fn void_suspended_reservations(&mut self) -> io::Result<()> {
+    fn void_suspense_reservations(&mut self) -> io::Result<()> {
         self.substitutes.keys().try_for_each(|id| self.end_reservation(LegEnd::void(*id)))
     }
 

@@ -25,7 +25,7 @@ use zerocopy::FromBytes;
 /// A cross-shard step that the lost shard took. `pair` holds the source and target shards, which identify the
 /// clearing account.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum ObservedStep {
+pub(super) enum LostShardStep {
     /// The lost shard received a transfer. `amount` is `None` if the source shard is still waiting for the decision.
     Received { pair: (u32, u32), transfer: Transfer, amount: Option<Amount> },
     /// The lost shard posted or voided the leg of another shard's reservation.
@@ -36,12 +36,12 @@ pub(super) enum ObservedStep {
     Ended(LegEnd),
 }
 
-pub(super) struct StepCollector<'a> {
+pub(super) struct LostShardStepCollector<'a> {
     directory: &'a Directory,
     lost: u32,
     after: u64,
     /// The steps with their log times.
-    steps: Vec<(u64, ObservedStep)>,
+    steps: Vec<(u64, LostShardStep)>,
 }
 
 /// Decodes records from unaligned bytes.
@@ -53,7 +53,7 @@ fn is_accepted(decision: &LegDecision) -> bool {
     decision.status() == Some(CreateTransferStatus::Created)
 }
 
-impl<'a> StepCollector<'a> {
+impl<'a> LostShardStepCollector<'a> {
     pub(super) fn new(directory: &'a Directory, lost: u32, after: u64) -> Self {
         Self { directory, lost, after, steps: Vec::new() }
     }
@@ -90,7 +90,7 @@ impl<'a> StepCollector<'a> {
                 self.steps.extend(
                     decode_unaligned_records::<LegEnd>(body)
                         .into_iter()
-                        .map(|end| (time, ObservedStep::Ended(end))),
+                        .map(|end| (time, LostShardStep::Ended(end))),
                 );
             } else if [kind::APPLY_LEG_ON_TARGET, kind::ABANDON_LEG_ON_TARGET].contains(&command.kind) {
                 let (source, target) = steps::decode_source_and_target(&command.body);
@@ -100,7 +100,7 @@ impl<'a> StepCollector<'a> {
                 {
                     if is_accepted(&decision) && self.is_on_lost_shard(transfer.debit_account_id, source) {
                         self.steps
-                            .push((time, ObservedStep::Sent { target, transfer, amount: decision.amount }));
+                            .push((time, LostShardStep::Sent { target, transfer, amount: decision.amount }));
                     }
                 }
             }
@@ -128,7 +128,7 @@ impl<'a> StepCollector<'a> {
     }
 
     /// Adds the steps that a shard is still waiting for. The lost shard may have taken them, and spent the money.
-    pub(super) fn add_awaited_steps(&mut self, books: &ShardLedger) {
+    pub(super) fn add_unacknowledged_steps(&mut self, books: &ShardLedger) {
         for open in books.cross_shard_transfers().iter() {
             self.add_next_step(books, open, None, u64::MAX);
         }
@@ -144,11 +144,11 @@ impl<'a> StepCollector<'a> {
     ) {
         let (pair, transfer) = ((open.source_shard(books.number()), open.target), open.transfer);
         let step = match open.stage() {
-            CrossShardStage::Out => ObservedStep::Received { pair, transfer, amount },
+            CrossShardStage::Out => LostShardStep::Received { pair, transfer, amount },
             CrossShardStage::Posting => {
-                ObservedStep::EndedLeg { pair, end: LegEnd::post(transfer.id, open.posted) }
+                LostShardStep::EndedLeg { pair, end: LegEnd::post(transfer.id, open.posted) }
             }
-            CrossShardStage::Voiding => ObservedStep::EndedLeg { pair, end: LegEnd::void(transfer.id) },
+            CrossShardStage::Voiding => LostShardStep::EndedLeg { pair, end: LegEnd::void(transfer.id) },
             CrossShardStage::Reserved => return,
         };
         if self.is_on_lost_shard(transfer.credit_account_id, open.target) {
@@ -157,9 +157,9 @@ impl<'a> StepCollector<'a> {
     }
 
     /// Returns the steps in the order in which to repeat them: credits first, because debits may depend on them.
-    pub(super) fn finish(mut self) -> Vec<ObservedStep> {
+    pub(super) fn finish(mut self) -> Vec<LostShardStep> {
         let is_debit =
-            |step: &ObservedStep| matches!(step, ObservedStep::Sent { .. } | ObservedStep::Ended(_));
+            |step: &LostShardStep| matches!(step, LostShardStep::Sent { .. } | LostShardStep::Ended(_));
         self.steps.sort_by_key(|(time, step)| (is_debit(step), *time));
         self.steps.into_iter().map(|(_, step)| step).collect()
     }

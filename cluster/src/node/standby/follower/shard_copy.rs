@@ -5,10 +5,10 @@
 //! is essential. A node that makes no copy during the pause receives a snapshot later.
 
 use super::{ROUND_TIMEOUT, StandbyReplicator, split_into_chunks};
-use crate::directory::{DirectoryChange, SiteChange, SplitCopy};
+use crate::directory::{DirectoryChange, SiteChange, SplitCopyOrigin};
 use crate::node::standby::error::StandbyError;
 use crate::peer_request::PeerRequest;
-use crate::shard::machine::followed::propose::FollowedEntries;
+use crate::shard::machine::followed::propose::PrimarySiteEntries;
 use fen_raft::{CommittedEntry, GroupId};
 use tokio::time::Instant;
 
@@ -16,10 +16,10 @@ impl StandbyReplicator {
     /// Applies the parent's entries up to the one at which the primary copied it, and has its nodes make the copy.
     pub(super) async fn start_copy(
         &self,
-        copy: SplitCopy,
+        copy: SplitCopyOrigin,
         part: &[CommittedEntry],
     ) -> Result<(), StandbyError> {
-        let (SplitCopy { parent, at, .. }, mut position) = (copy, 0);
+        let (SplitCopyOrigin { parent, at, .. }, mut position) = (copy, 0);
         for chunk in split_into_chunks(&part[..part.partition_point(|entry| entry.position.index <= at)]) {
             (position, _) = self.append(parent, chunk).await?;
         }
@@ -37,7 +37,7 @@ impl StandbyReplicator {
 
     /// Waits until the new shard has a leader, which needs a quorum of copies, and lets the parent resume.
     pub(super) async fn finish_copy(&self, group: u32) -> Result<(), StandbyError> {
-        let position = self.append(group, FollowedEntries::default()).await;
+        let position = self.append(group, PrimarySiteEntries::default()).await;
         position.map_err(|error| StandbyError::CopyIncomplete(Box::new(error)))?;
         let change = DirectoryChange::ReplicasReady { group };
         let changed = self.router.submit_directory_change(&change, Instant::now() + ROUND_TIMEOUT).await;

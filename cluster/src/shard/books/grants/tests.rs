@@ -18,7 +18,7 @@ use std::sync::Arc;
 use zerocopy::IntoBytes;
 
 /// The first behaviour version in which everything that moves money counts towards limits.
-const FULL_COUNTING_SINCE: u16 = 5;
+const COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN: u16 = 5;
 
 const SECOND_NS: u64 = 1_000_000_000;
 
@@ -47,7 +47,7 @@ struct GrantsFixture {
 
 impl GrantsFixture {
     fn open() -> Self {
-        Self::with_behaviour(AUTHORIZATION_SINCE)
+        Self::with_behaviour(AUTHORIZATION_BEHAVIOUR_MIN)
     }
 
     fn with_behaviour(behaviour: u16) -> Self {
@@ -87,7 +87,7 @@ impl GrantsFixture {
 
     /// Sends all grant updates to the shard.
     fn sync_grants(&mut self) {
-        while let Some(update) = self.access.next_shard_update(self.ledger.grants().version()) {
+        while let Some(update) = self.access.next_grants_update(self.ledger.grants().version()) {
             self.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&update).unwrap());
         }
     }
@@ -211,7 +211,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     let serialized = serde_json::to_vec(bank.ledger.grants()).unwrap();
     assert_eq!(serde_json::from_slice::<ShardGrants>(&serialized).unwrap(), *bank.ledger.grants());
     let (before, records) = (bank.ledger.state_digest(), bank.ledger.shard().book().tail().next_number());
-    let replayed = bank.access.next_shard_update(0).unwrap();
+    let replayed = bank.access.next_grants_update(0).unwrap();
     assert!(replayed.is_last && replayed.is_closed);
     bank.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&replayed).unwrap());
     assert_eq!(
@@ -236,7 +236,7 @@ fn with_limited_teller(behaviour: u16) -> GrantsFixture {
 
 #[test]
 fn small_payments_count_towards_the_daily_limit() {
-    let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
+    let mut bank = with_limited_teller(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN);
     let is_allowed = |response: &Bytes| parse_rejection(response).is_none();
     let first = bank.next_sample_transfer(400);
     let pay_first =
@@ -272,7 +272,9 @@ fn small_payments_count_towards_the_daily_limit() {
 
 #[test]
 fn posting_a_reservation_counts_against_the_poster() {
-    for (behaviour, counts) in [(FULL_COUNTING_SINCE - 1, false), (FULL_COUNTING_SINCE, true)] {
+    for (behaviour, counts) in
+        [(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN - 1, false), (COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN, true)]
+    {
         let mut bank = with_limited_teller(behaviour);
         let none = TransferFlags::NONE;
         let reserve = |bank: &mut GrantsFixture, amount, linked: TransferFlags| {
@@ -319,7 +321,7 @@ fn posting_a_reservation_counts_against_the_poster() {
 
 #[test]
 fn own_reservation_and_post_count_once() {
-    let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
+    let mut bank = with_limited_teller(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN);
     for _ in 0..2 {
         let reservation = Transfer { flags: TransferFlags::PENDING, ..bank.next_sample_transfer(500) };
         let ends = Transfer {
@@ -339,7 +341,7 @@ fn own_reservation_and_post_count_once() {
 
 #[test]
 fn reserve_and_post_in_one_command_frees_no_allowance() {
-    let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
+    let mut bank = with_limited_teller(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN);
     let foreign_pending = Transfer { flags: TransferFlags::PENDING, ..bank.next_sample_transfer(500) };
     assert_eq!(
         parse_rejection(&bank.submit(
@@ -373,7 +375,7 @@ fn reserve_and_post_in_one_command_frees_no_allowance() {
 
 #[test]
 fn a_void_can_end_a_chain() {
-    let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
+    let mut bank = with_limited_teller(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN);
     let reservation = Transfer { flags: TransferFlags::PENDING, ..bank.next_sample_transfer(5) };
     assert_eq!(
         parse_rejection(&bank.submit("person/chief", 0, (book::CREATE_TRANSFERS, reservation.as_bytes()))),
@@ -395,8 +397,10 @@ fn a_void_can_end_a_chain() {
 }
 
 #[test]
-fn chain_counts_as_one_and_unlimited_account_needs_limit_permission() {
-    for (behaviour, is_rejected) in [(FULL_COUNTING_SINCE - 1, false), (FULL_COUNTING_SINCE, true)] {
+fn linked_amounts_are_summed_and_unlimited_accounts_need_permission() {
+    for (behaviour, is_rejected) in
+        [(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN - 1, false), (COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN, true)]
+    {
         let mut bank = with_limited_teller(behaviour);
         let linked = Transfer { flags: fen_book::TransferFlags::LINKED, ..bank.next_sample_transfer(300) };
         let chain = [linked, bank.next_sample_transfer(300)];
@@ -421,8 +425,8 @@ fn chain_counts_as_one_and_unlimited_account_needs_limit_permission() {
 }
 
 #[test]
-fn teller_lifts_only_teller_set_limits() {
-    let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
+fn teller_can_remove_only_limits_set_by_tellers() {
+    let mut bank = with_limited_teller(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN);
     let set = |bank: &mut GrantsFixture, caller: &str, account: u128, state, day_max: Option<u128>| {
         let record = CustomerRecord {
             state,
@@ -465,7 +469,7 @@ fn teller_lifts_only_teller_set_limits() {
 
 #[test]
 fn limit_changes_need_currency_scope_but_state_changes_do_not() {
-    let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
+    let mut bank = with_limited_teller(COUNT_ALL_AMOUNTS_BEHAVIOUR_MIN);
     let set = |bank: &mut GrantsFixture, caller: &str, state, ledger, day_max: Option<u128>| {
         let record = CustomerRecord {
             state,
@@ -496,7 +500,7 @@ fn limit_changes_need_currency_scope_but_state_changes_do_not() {
 }
 
 #[test]
-fn book_ordered_payments_need_no_role() {
+fn ledger_initiated_payments_need_no_role() {
     let mut bank = GrantsFixture::open();
     bank.access.apply_change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
     bank.sync_grants();

@@ -17,7 +17,7 @@ fn staying_and_moving_customers() -> [AccountId; 2] {
 }
 
 #[test]
-fn rejection_for_a_held_id_stays_final_after_a_split() {
+fn duplicate_id_rejection_stays_final_after_a_split() {
     let ([stays, moves], remote) = (staying_and_moving_customers(), customer_account_id(99));
     for (holder, payee) in [(moves, stays), (stays, moves)] {
         let mut bank = test_bank_with_newest_behaviour();

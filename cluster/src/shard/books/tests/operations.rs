@@ -698,18 +698,18 @@ fn check_expected_status_table(topology: ShardTopology, anna_moves: bool) {
 }
 
 #[test]
-fn every_operation_and_condition_on_one_book() {
+fn operation_status_matrix_holds_on_one_shard() {
     check_expected_status_table(ShardTopology::OneBook, false);
 }
 
 #[test]
-fn every_operation_and_condition_on_two_shards() {
+fn operation_status_matrix_holds_on_two_shards() {
     check_expected_status_table(ShardTopology::TwoShards, false);
     check_expected_status_table(ShardTopology::TwoShards, true);
 }
 
 #[test]
-fn every_operation_and_condition_across_a_split() {
+fn operation_status_matrix_holds_across_a_split() {
     check_expected_status_table(ShardTopology::SplitMidway, false);
     check_expected_status_table(ShardTopology::SplitMidway, true);
 }

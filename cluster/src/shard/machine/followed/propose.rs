@@ -16,14 +16,14 @@ const PROPOSALS_IN_FLIGHT_MAX: usize = 32;
 
 /// Entries of the followed log for a shard's leader to propose.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct FollowedEntries {
+pub(crate) struct PrimarySiteEntries {
     /// The entries, in the order of the followed log.
     pub(crate) entries: Vec<EntryBatch>,
     /// Whether the followed log ends after them.
     pub(crate) is_end: bool,
 }
 
-impl FollowedEntries {
+impl PrimarySiteEntries {
     /// Encodes the entries for sending to the leader.
     pub(crate) fn encode(&self) -> Bytes {
         let mut bytes = BytesMut::new();
@@ -75,10 +75,10 @@ where
 impl Proposer {
     /// Proposes entries of the primary's log. Returns the index of the last such entry that the shard has applied
     /// (0 if it follows no log), and the end position of its change feed.
-    pub(crate) async fn propose_followed_entries(&self, request: Bytes) -> Result<Bytes, ServeError> {
+    pub(crate) async fn propose_primary_site_entries(&self, request: Bytes) -> Result<Bytes, ServeError> {
         let malformed = || ServeError::Rejected("malformed entries of the followed log".to_owned());
-        let FollowedEntries { mut entries, is_end } =
-            FollowedEntries::decode(request).ok_or_else(malformed)?;
+        let PrimarySiteEntries { mut entries, is_end } =
+            PrimarySiteEntries::decode(request).ok_or_else(malformed)?;
         if is_end {
             entries.push(EntryBatch { timestamp: self.now(), body: entry_batch::replication_end_entry() });
         }

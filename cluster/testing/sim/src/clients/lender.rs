@@ -16,7 +16,7 @@ use fen_terms::{Amortisation, Percent, Period, PeriodUnit, Rate, Rounding, Round
 /// The loan product that all lenders use.
 const PRODUCT: ProductId = 101;
 /// Number of borrowers per lender.
-const BORROWERS: u128 = 4;
+const BORROWERS_PER_LENDER: u128 = 4;
 
 /// A submitted loan event and its outcome.
 #[derive(Clone, Debug)]
@@ -29,7 +29,7 @@ pub struct SubmittedLoanEvent {
 
 /// A business date reported by an end-of-day response.
 #[derive(Clone, Copy, Debug)]
-pub struct DateReading {
+pub struct ObservedBusinessDate {
     /// The request time.
     pub requested_ms: u64,
     /// The response time.
@@ -109,7 +109,7 @@ impl Lender {
             },
             ..Account::default()
         };
-        let accounts: Vec<Account> = (1..=BORROWERS).map(account).collect();
+        let accounts: Vec<Account> = (1..=BORROWERS_PER_LENDER).map(account).collect();
         self.client.open(&accounts).await;
     }
 
@@ -140,7 +140,7 @@ impl Lender {
             let command = LoanCommand::DayEnd { through: BusinessDate::new(through), loans_max };
             let LoanReply::DayEnd(step) = self.submit(command).await else { return };
             let responded_ms = self.client.context.trace.elapsed_ms();
-            let reading = DateReading { requested_ms, responded_ms, date: step.business_date };
+            let reading = ObservedBusinessDate { requested_ms, responded_ms, date: step.business_date };
             lock_ignoring_poison(&self.client.context.history).dates.push(reading);
             self.business_date = self.business_date.max(step.business_date);
             if step.is_done {
@@ -177,7 +177,7 @@ impl Lender {
             |loan_id, operation| LoanOrder { id, loan_id, effective_on: BusinessDate::ZERO, act: operation };
         let rng = &mut self.client.rng;
         if self.loans.is_empty() || rng.chance(300_000) {
-            let number = 1 + u128::from(rng.below(4)) % BORROWERS;
+            let number = 1 + u128::from(rng.below(4)) % BORROWERS_PER_LENDER;
             let opening = Opening {
                 product_id: PRODUCT,
                 amount: Amount::new(u128::from(rng.between(10_000, 900_000))),

@@ -13,7 +13,7 @@ const USD: u32 = 840;
 
 /// A period in which a payer's role did not cover their payments.
 #[derive(Clone, Copy, Debug)]
-pub struct BarredPeriod {
+pub struct RoleRevocationPeriod {
     /// The payer's client number.
     pub payer: u64,
     /// The time at which the revocation had taken effect on all nodes, in virtual milliseconds.
@@ -38,7 +38,8 @@ pub struct SecurityOfficers {
 impl SecurityOfficers {
     /// Creates the officers for `payers` payers, whose grants are enforced when this returns.
     pub async fn set_up(client: SimClient, payers: u64) -> Self {
-        let mut officers = Self { client: client.reports_denials(), payers, barred_since: BTreeMap::new() };
+        let mut officers =
+            Self { client: client.no_retry_on_denial(), payers, barred_since: BTreeMap::new() };
         for officer in ["sun", "wu"] {
             let principal = officer.parse().expect("a name");
             officers.change(grant(principal, Role::SecurityOfficer, Scope::default())).await;
@@ -46,7 +47,7 @@ impl SecurityOfficers {
         for payer in 1..=payers {
             officers.change(grant(payer_principal(payer), Role::Teller, Scope::default())).await;
         }
-        if let Err(reason) = officers.send_as("sun", &AccessControlRequest::Close).await {
+        if let Err(reason) = officers.send_as_officer("sun", &AccessControlRequest::Close).await {
             officers.client.context.trace.record_failure(&format!("failed to enforce grants: {reason}"));
         }
         officers
@@ -64,10 +65,10 @@ impl SecurityOfficers {
                 2 => (grant(payer_principal(payer), Role::Teller, ledger(USD)), false),
                 _revoke => (AccessCommand::Revoke { principal: payer_principal(payer), role: None }, false),
             };
-            self.change_and_record(payer, command, may_pay).await;
+            self.change_role_and_record_period(payer, command, may_pay).await;
         }
         for payer in 1..=self.payers {
-            self.change_and_record(
+            self.change_role_and_record_period(
                 payer,
                 grant(payer_principal(payer), Role::Teller, Scope::default()),
                 true,
@@ -77,10 +78,10 @@ impl SecurityOfficers {
     }
 
     /// Applies a role change and records the period in which it bars the payer.
-    async fn change_and_record(&mut self, payer: u64, command: AccessCommand, may_pay: bool) {
+    async fn change_role_and_record_period(&mut self, payer: u64, command: AccessCommand, may_pay: bool) {
         let trace = self.client.context.trace.clone();
         if may_pay && let Some(from_ms) = self.barred_since.remove(&payer) {
-            let period = BarredPeriod { payer, from_ms, until_ms: trace.elapsed_ms() };
+            let period = RoleRevocationPeriod { payer, from_ms, until_ms: trace.elapsed_ms() };
             lock_ignoring_poison(&self.client.context.history).barred.push(period);
         }
         self.change(command).await;
@@ -92,12 +93,13 @@ impl SecurityOfficers {
 
     /// Submits a change as one officer. Once grants are enforced, the other officer approves it.
     async fn change(&mut self, command: AccessCommand) {
-        let Err(pending_message) = self.send_as("sun", &AccessControlRequest::Order(command)).await else {
+        let Err(pending_message) = self.send_as_officer("sun", &AccessControlRequest::Order(command)).await
+        else {
             return;
         };
         let id = pending_message.rsplit(' ').next().and_then(|id| id.parse::<u64>().ok());
         let Ok(AccessReply::Proposals(proposals)) =
-            self.send_as("wu", &AccessControlRequest::Proposals).await
+            self.send_as_officer("wu", &AccessControlRequest::Proposals).await
         else {
             return;
         };
@@ -109,7 +111,7 @@ impl SecurityOfficers {
             ));
         };
         let approval = AccessControlRequest::Release { id: proposal.id, hash: proposal.approval_hash() };
-        if let Err(reason) = self.send_as("wu", &approval).await {
+        if let Err(reason) = self.send_as_officer("wu", &approval).await {
             self.client
                 .context
                 .trace
@@ -117,7 +119,7 @@ impl SecurityOfficers {
         }
     }
 
-    async fn send_as(
+    async fn send_as_officer(
         &mut self,
         officer: &str,
         request: &AccessControlRequest,

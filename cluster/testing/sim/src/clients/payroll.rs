@@ -17,7 +17,8 @@ use fen_payments::check::validate_file;
 use fen_payments::ids::FileIds;
 use fen_payments::item_outcomes::OutcomeFile;
 use fen_payments::ledger::{
-    BatchLimits, ItemCommands, ItemOutcomes, LedgerError, LoanCollections, PaymentLedger, PendingOutcomes,
+    BatchLimits, ItemEventBatch, ItemOutcomes, LedgerError, LoanCollectionState, PaymentLedger,
+    PendingOutcomes,
 };
 use fen_payments::open::open;
 use fen_payments::outcome::ItemStatus;
@@ -35,7 +36,7 @@ use tokio::task::JoinHandle;
 /// Transfers per command, chosen so that even a small file takes several commands.
 const TRANSFERS_PER_COMMAND: usize = 3;
 /// Maximum time for which a command can stay in flight after its file was interrupted.
-const ORPHAN_TIMEOUT: Duration = Duration::from_secs(4);
+const ABANDONED_COMMAND_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A completed payment file.
 #[derive(Clone, Debug)]
@@ -112,8 +113,12 @@ impl PaymentLedger for PayrollChannel {
     fn batch_limits(&self) -> BatchLimits {
         BatchLimits { transfers: TRANSFERS_PER_COMMAND, orders: 0, chain: 0, in_flight: 3 }
     }
-    fn send(&self, _openings: Vec<Account>, work: ItemCommands) -> Result<PendingOutcomes<'_>, LedgerError> {
-        let ItemCommands::Transfers(transfers) = work else { return mismatched_response() };
+    fn send(
+        &self,
+        _openings: Vec<Account>,
+        work: ItemEventBatch,
+    ) -> Result<PendingOutcomes<'_>, LedgerError> {
+        let ItemEventBatch::Transfers(transfers) = work else { return mismatched_response() };
         // Commands are sent sequentially, as with a real cluster: this one is sent when its result is
         // awaited.
         Ok(Box::new(move || {
@@ -127,10 +132,10 @@ impl PaymentLedger for PayrollChannel {
     fn standing_instructions(&self, _which: Which) -> Result<Instructions, LedgerError> {
         mismatched_response()
     }
-    fn executed_at(&self, _ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
+    fn execution_timestamps(&self, _ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
         mismatched_response()
     }
-    fn collected(&self, _loan: u128, _events: &[u128]) -> Result<LoanCollections, LedgerError> {
+    fn collected(&self, _loan: u128, _events: &[u128]) -> Result<LoanCollectionState, LedgerError> {
         mismatched_response()
     }
     fn available(&self, _account: u128, _loan: u128) -> Result<Option<u128>, LedgerError> {
@@ -298,7 +303,7 @@ impl PayrollClient {
             let response = match requests.recv() {
                 Ok(PayrollRequest::Finished(result)) => break Some(*result),
                 Ok(PayrollRequest::Transfers(transfers)) if request_count > interrupt_after => {
-                    self.orphan_command(transfers);
+                    self.submit_abandoned_command(transfers);
                     break None;
                 }
                 Ok(_) if request_count > interrupt_after => break None,
@@ -394,7 +399,7 @@ impl PayrollClient {
     }
 
     /// Simulates a last command that may still be in flight when the file is interrupted.
-    fn orphan_command(&mut self, transfers: Vec<Transfer>) {
+    fn submit_abandoned_command(&mut self, transfers: Vec<Transfer>) {
         let node = self.client.rng.random_index(lock_ignoring_poison(&self.client.context.endpoints).len());
         let endpoint = lock_ignoring_poison(&self.client.context.endpoints)[node].clone();
         let Some(endpoint) = endpoint.filter(|_| self.client.rng.chance(700_000)) else { return };
@@ -405,7 +410,7 @@ impl PayrollClient {
             tokio::select! {
                 biased;
                 () = endpoint.disk_session.wait_until_ended() => {}
-                _result = tokio::time::timeout(ORPHAN_TIMEOUT, call) => {}
+                _result = tokio::time::timeout(ABANDONED_COMMAND_TIMEOUT, call) => {}
             }
         }));
     }
@@ -420,6 +425,6 @@ impl SimClient {
     /// Returns a random customer account on any shard.
     fn random_customer(&mut self) -> AccountId {
         let shard = self.rng.random_index(self.context.accounts_by_shard.len());
-        self.random_account_on(shard)
+        self.random_account_on_shard(shard)
     }
 }

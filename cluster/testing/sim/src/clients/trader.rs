@@ -22,9 +22,9 @@ use std::collections::BTreeMap;
 /// The currency of all trading.
 pub const EUR: LedgerCode = LedgerCode::new(978);
 /// Number of firms per trader, not counting the bank's factoring desk, which buys every receivable offered.
-const FIRMS: u64 = 6;
+const FIRMS_PER_TRADER: u64 = 6;
 /// Maximum number of days until a receivable is due.
-const DUE_WITHIN_DAYS: u64 = 25;
+const RECEIVABLE_TERM_DAYS_MAX: u64 = 25;
 
 /// A payment made by a firm.
 #[derive(Clone, Debug)]
@@ -46,7 +46,7 @@ pub struct SubmittedReceivableCommand {
 
 /// Everything that the traders have observed.
 #[derive(Default, Debug)]
-pub struct TradeHistory {
+pub struct TradeFinanceHistory {
     /// The accounts of firms and factoring desks.
     pub accounts: Vec<AccountId>,
     /// All payments, in request order.
@@ -56,14 +56,14 @@ pub struct TradeHistory {
 }
 
 /// A trading client.
-pub struct Trader {
+pub struct TradeFinanceClient {
     lender: Lender,
     debtors: BTreeMap<u128, AccountId>,
     /// Each holder's share of each receivable, according to the responses received.
     holdings: BTreeMap<(u128, AccountId), u64>,
 }
 
-impl Trader {
+impl TradeFinanceClient {
     /// Creates a trader with no receivables.
     pub fn new(client: SimClient) -> Self {
         Self { lender: Lender::new(client), debtors: BTreeMap::new(), holdings: BTreeMap::new() }
@@ -73,7 +73,7 @@ impl Trader {
     pub async fn run(mut self, operations: u64) {
         self.open_accounts().await;
         self.lender.close_days(first_day().get() - 1).await;
-        for firm in 1..=FIRMS {
+        for firm in 1..=FIRMS_PER_TRADER {
             self.pay(self.account(0), self.account(firm)).await;
         }
         for _operation in 0..operations {
@@ -82,14 +82,14 @@ impl Trader {
             let (first_firm, other_firm) = (self.random_firm(), self.random_firm());
             match self.lender.client.rng.below(16) {
                 0 => self.pay(self.account(0), first_firm).await,
-                1 | 2 => self.change_rule(first_firm).await,
+                1 | 2 => self.change_spending_rule(first_firm).await,
                 3..=5 => self.pay(first_firm, other_firm).await,
                 6 | 7 => self.confirm(first_firm, other_firm).await,
                 15 => {
                     let days = i32::try_from(self.lender.client.rng.between(0, 10)).unwrap_or(0);
                     self.lender.close_days(self.lender.business_date.get() + days).await;
                 }
-                _assignment => self.assign_or_sell().await,
+                _assignment => self.assign_or_sell_receivables().await,
             }
         }
     }
@@ -99,7 +99,9 @@ impl Trader {
     pub async fn finish(client: SimClient) {
         let mut lender = Lender::new(client);
         lender.close_days(first_day().get() - 1).await;
-        lender.close_days(lender.business_date.get() + i32::try_from(DUE_WITHIN_DAYS).unwrap_or(0) + 1).await;
+        lender
+            .close_days(lender.business_date.get() + i32::try_from(RECEIVABLE_TERM_DAYS_MAX).unwrap_or(0) + 1)
+            .await;
         lender.close_days(lender.business_date.get()).await;
     }
 
@@ -109,12 +111,12 @@ impl Trader {
     }
 
     fn random_firm(&mut self) -> AccountId {
-        let number = self.lender.client.rng.between(1, FIRMS);
+        let number = self.lender.client.rng.between(1, FIRMS_PER_TRADER);
         self.account(number)
     }
 
     async fn open_accounts(&mut self) {
-        let ids: Vec<AccountId> = (0..=FIRMS).map(|number| self.account(number)).collect();
+        let ids: Vec<AccountId> = (0..=FIRMS_PER_TRADER).map(|number| self.account(number)).collect();
         let account = |(number, id): (usize, &AccountId)| Account {
             id: *id,
             ledger: EUR,
@@ -162,7 +164,7 @@ impl Trader {
 
     /// Sets a random spending rule that limits a firm's payees, amounts and number of payments, or removes
     /// the rule.
-    async fn change_rule(&mut self, firm: AccountId) {
+    async fn change_spending_rule(&mut self, firm: AccountId) {
         let payees = (0..self.lender.client.rng.below(4)).map(|_| self.random_firm()).collect();
         let rng = &mut self.lender.client.rng;
         let mut random_limit =
@@ -260,7 +262,7 @@ impl Trader {
 
     async fn confirm(&mut self, debtor: AccountId, supplier: AccountId) {
         let client = &mut self.lender.client;
-        let days = i32::try_from(client.rng.below(DUE_WITHIN_DAYS)).unwrap_or(0);
+        let days = i32::try_from(client.rng.below(RECEIVABLE_TERM_DAYS_MAX)).unwrap_or(0);
         let due_on = Day::from_number(self.lender.business_date.get() + days).unwrap_or(Day::MAX);
         let amount = Amount::new(u128::from(client.rng.between(1, 3_000)));
         let penalty_rate = if client.rng.chance(500_000) { 180_000 } else { 0 };
@@ -274,7 +276,7 @@ impl Trader {
 
     /// Assigns or sells one or two parts of receivables. Most are valid; some exceed the holding or name the
     /// wrong holder.
-    async fn assign_or_sell(&mut self) {
+    async fn assign_or_sell_receivables(&mut self) {
         let mut commands = Vec::new();
         for _command in 0..self.lender.client.rng.between(1, 2) {
             let holdings: Vec<((u128, AccountId), u64)> = self

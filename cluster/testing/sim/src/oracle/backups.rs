@@ -18,10 +18,10 @@ use tonic::Request;
 use zerocopy::IntoBytes;
 
 /// Maximum number of steps per shard to settle all open cross-shard transfers.
-const STEPS_MAX: usize = 100_000;
+const SETTLEMENT_STEPS_MAX: usize = 100_000;
 
 /// Takes a snapshot on one node and checks it. Returns the reason if no snapshot could be taken.
-pub async fn take_and_check(endpoint: &ClientEndpoint, trace: &RunTrace) -> Result<(), String> {
+pub async fn take_and_check_backup(endpoint: &ClientEndpoint, trace: &RunTrace) -> Result<(), String> {
     let gateway = &endpoint.gateway;
     let snapshot = Cluster::begin_backup(gateway, Request::new(wire::BackupRequest {})).await;
     let snapshot = snapshot.map_err(|status| status.to_string())?.into_inner();
@@ -32,19 +32,19 @@ pub async fn take_and_check(endpoint: &ClientEndpoint, trace: &RunTrace) -> Resu
     if !snapshot.faults.is_empty() {
         trace.record_failure(&format!("the backup reports ledger errors: {:?}", snapshot.faults));
     }
-    check_restored(books, trace);
+    check_restored_ledgers(books, trace);
     Ok(())
 }
 
 /// Completes the in-flight transfers in these ledgers, which are all from one point in time, and checks their
 /// totals.
-pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &RunTrace) {
+pub fn check_restored_ledgers(mut shards: Vec<ShardLedger>, trace: &RunTrace) {
     // Locating customers who have moved requires the cluster directory, which is not consulted here.
     if shards.iter().any(|books| books.slot_ownership().is_some()) {
         return;
     }
     for source in 0..shards.len() {
-        for _step in 0..STEPS_MAX {
+        for _step in 0..SETTLEMENT_STEPS_MAX {
             let Some((_, transfer)) = shards[source].due_transfers_after(0, 1).pop() else { break };
             if let Err(fault) = advance_cross_shard_transfer(&mut shards, source, &transfer) {
                 return trace.record_failure(&format!("restored backup: {fault}"));

@@ -5,7 +5,7 @@
 
 use crate::clients::ClientHistory;
 use crate::oracle::shadow_book::{AppliedCommand, ReplayedLog};
-use crate::oracle::trail::TransferTrail;
+use crate::oracle::trail::ReconstructedHistory;
 use crate::trace::RunTrace;
 use fen_api::{replies, wire};
 use fen_book::command::kind;
@@ -51,7 +51,7 @@ pub fn check_loans(trace: &RunTrace, history: &ClientHistory, shards: &BTreeMap<
             (_, []) => fail(&format!("the client received {:?}, which no ledger returned", response.status)),
         }
     }
-    check_dates(trace, history);
+    check_business_date_monotonic(trace, history);
 }
 
 /// Collects the outcomes that one shard's ledger returned.
@@ -91,7 +91,7 @@ fn collect_outcomes(
 }
 
 /// Checks that the business date never goes backwards, whichever node is queried.
-fn check_dates(trace: &RunTrace, history: &ClientHistory) {
+fn check_business_date_monotonic(trace: &RunTrace, history: &ClientHistory) {
     for (index, later) in history.dates.iter().enumerate() {
         let earlier = history.dates[..index].iter();
         if earlier.filter(|read| read.responded_ms < later.requested_ms).any(|read| read.date > later.date) {
@@ -101,7 +101,7 @@ fn check_dates(trace: &RunTrace, history: &ClientHistory) {
 }
 
 /// Checks each file's totals against the outcomes of its transfers.
-pub fn check_files(trace: &RunTrace, history: &ClientHistory, trail: &TransferTrail) {
+pub fn check_payment_file_totals(trace: &RunTrace, history: &ClientHistory, trail: &ReconstructedHistory) {
     for file in &history.files {
         let requests = history.transfers.iter().zip(&trail.posted);
         let posted_requests = requests

@@ -6,7 +6,7 @@
 //! code that enforces them.
 
 use crate::clients::ClientHistory;
-use crate::clients::trader::{SubmittedReceivableCommand, TradeHistory};
+use crate::clients::trader::{SubmittedReceivableCommand, TradeFinanceHistory};
 use crate::oracle::shadow_book::AppliedCommand;
 use crate::oracle::{INSPECT_TIMEOUT, shard_of_account};
 use crate::sim_cluster::SimCluster;
@@ -166,7 +166,7 @@ fn add_to_posted_sums(balances: &mut PostedSums, transfer: &Transfer) {
     balances.entry(transfer.credit_account_id).or_default().1 += transfer.amount.get();
 }
 
-async fn read_state(sim_cluster: &SimCluster, trade: &TradeHistory) -> ReceivableState {
+async fn read_state(sim_cluster: &SimCluster, trade: &TradeFinanceHistory) -> ReceivableState {
     let mut state = ReceivableState::default();
     for shard in 1..=sim_cluster.shards {
         let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.disk_corrupted);
@@ -296,7 +296,7 @@ fn check_response(request: &SubmittedReceivableCommand, state: &ReceivableState)
 }
 
 /// The amount that a company has spent under its spending rule.
-struct RuleSpending {
+struct SpendingRuleUsage {
     rule: SpendingRule,
     sum: u128,
     payments: u32,
@@ -306,7 +306,7 @@ struct RuleSpending {
 struct SpendingRuleChecker<'a> {
     shard: u32,
     directory: &'a Directory,
-    rules: BTreeMap<AccountId, RuleSpending>,
+    rules: BTreeMap<AccountId, SpendingRuleUsage>,
     /// Cross-shard payments that may still be rejected.
     in_flight: BTreeMap<TransferId, Transfer>,
 }
@@ -394,7 +394,7 @@ impl SpendingRuleChecker<'_> {
             if order.act == AgreementAction::EndRule {
                 self.rules.remove(&order.account_id);
             } else if let AgreementAction::SetRule(rule) = order.act {
-                self.rules.insert(order.account_id, RuleSpending { rule: *rule, sum: 0, payments: 0 });
+                self.rules.insert(order.account_id, SpendingRuleUsage { rule: *rule, sum: 0, payments: 0 });
             } else if let AgreementAction::Receivable(order) = order.act
                 && let ReceivableAction::Sell { passing, price } = order.act
             {

@@ -17,26 +17,26 @@ use todc_utils::specifications::Specification;
 const OPERATIONS_MAX: usize = 24;
 
 /// Posted debits and credits.
-type RegisterSums = (u128, u128);
+type PostedDebitsAndCredits = (u128, u128);
 
 /// An operation on a register.
 #[derive(Clone, Copy, Debug)]
 enum RegisterOperation {
-    Add(RegisterSums),
-    Read(RegisterSums),
+    Add(PostedDebitsAndCredits),
+    Read(PostedDebitsAndCredits),
 }
 
-struct RegisterSpecification;
+struct AccountLinearizabilitySpec;
 
-impl Specification for RegisterSpecification {
-    type State = RegisterSums;
+impl Specification for AccountLinearizabilitySpec {
+    type State = PostedDebitsAndCredits;
     type Operation = RegisterOperation;
 
-    fn init() -> RegisterSums {
+    fn init() -> PostedDebitsAndCredits {
         (0, 0)
     }
 
-    fn apply(operation: &RegisterOperation, sums: &RegisterSums) -> (bool, RegisterSums) {
+    fn apply(operation: &RegisterOperation, sums: &PostedDebitsAndCredits) -> (bool, PostedDebitsAndCredits) {
         match operation {
             RegisterOperation::Add(delta) => (true, (sums.0 + delta.0, sums.1 + delta.1)),
             RegisterOperation::Read(seen) => (seen == sums, *sums),
@@ -79,7 +79,7 @@ fn operations_by_account(history: &ClientHistory) -> BTreeMap<AccountId, Vec<Tim
 }
 
 /// Searches every small history for a valid linearization.
-pub fn check_registers(trace: &RunTrace, history: &ClientHistory) {
+pub fn check_account_linearizability(trace: &RunTrace, history: &ClientHistory) {
     for (account, operations) in operations_by_account(history) {
         if operations.len() > OPERATIONS_MAX {
             continue;
@@ -95,7 +95,7 @@ pub fn check_registers(trace: &RunTrace, history: &ClientHistory) {
         let mut actions: Vec<(u64, u8, usize, Action<RegisterOperation>)> = calls.chain(responses).collect();
         actions.sort_by_key(|(at_ms, is_response, process, _)| (*at_ms, *is_response, *process));
         let actions = actions.into_iter().map(|(_, _, process, action)| (process, action)).collect();
-        if WGLChecker::<RegisterSpecification>::is_linearizable(ActionHistory::from_actions(actions)) {
+        if WGLChecker::<AccountLinearizabilitySpec>::is_linearizable(ActionHistory::from_actions(actions)) {
             trace.record_coverage("short history checked for linearizability");
         } else {
             // Include the request and response times, so that the trace shows the violation.

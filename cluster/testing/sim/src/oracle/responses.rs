@@ -1,9 +1,9 @@
 //! Checks the clients' responses against the reference model, and their reads against the order in which
 //! events were applied.
 
-use crate::clients::{BANK_ACCOUNT, BalanceReading, CNY_LEDGER, ClientHistory};
+use crate::clients::{BANK_ACCOUNT, CNY_LEDGER, ClientHistory, ObservedBalance};
 use crate::oracle::shard_of_account;
-use crate::oracle::trail::{SentPayment, TrailEvent, TransferTrail};
+use crate::oracle::trail::{ReconstructedEvent, ReconstructedHistory, SentPayment};
 use crate::sim_cluster::SimCluster;
 use crate::trace::RunTrace;
 use fen_book::clearing::clearing_account;
@@ -23,7 +23,7 @@ pub fn clearing_accounts(shards: u32, ledger: LedgerCode) -> Vec<AccountId> {
 /// Runs all checks that need no node inspection, and returns each shard's final model state.
 pub fn check_responses(
     sim_cluster: &SimCluster,
-    trail: &TransferTrail,
+    trail: &ReconstructedHistory,
     history: &ClientHistory,
     accounts: &[AccountId],
 ) -> BTreeMap<u32, Model> {
@@ -33,7 +33,7 @@ pub fn check_responses(
         check_real_time_order(&sim_cluster.trace, events);
         let (mut model, opened) = initial_model(sim_cluster.shards, accounts);
         let sent = trail.sent.get(&shard).map_or(&[][..], Vec::as_slice);
-        let states = check_shard(&sim_cluster.trace, &mut model, opened, (events, sent));
+        let states = check_shard_against_model(&sim_cluster.trace, &mut model, opened, (events, sent));
         check_reads(sim_cluster, &states, history, shard);
         models.insert(shard, model);
     }
@@ -41,7 +41,7 @@ pub fn check_responses(
 }
 
 /// Checks real-time order: no event has an earlier timestamp than one that completed before it was requested.
-fn check_real_time_order(trace: &RunTrace, events: &[TrailEvent]) {
+fn check_real_time_order(trace: &RunTrace, events: &[ReconstructedEvent]) {
     let mut latest_request_ms = 0;
     for event in events {
         let Some((requested_ms, responded_ms)) = event.window else { continue };
@@ -88,7 +88,7 @@ fn posted_totals(model: &Model, account: AccountId) -> (u128, u128) {
 
 /// Returns whether a payer had insufficient funds only because some were in flight to other shards. Such
 /// funds are reserved, and the history does not record when the reservation began.
-fn is_blocked_by_in_flight_funds(model: &Model, event: &TrailEvent, sent: &[SentPayment]) -> bool {
+fn is_blocked_by_in_flight_funds(model: &Model, event: &ReconstructedEvent, sent: &[SentPayment]) -> bool {
     let rejected = event.expected.iter().position(|status| *status == CreateTransferStatus::ExceedsCredits);
     let (Some(rejected), Some((requested_ms, responded_ms))) = (rejected, event.window) else { return false };
     let (before, requested) = (&event.transfers[..rejected], &event.transfers[rejected]);
@@ -115,16 +115,16 @@ fn is_blocked_by_in_flight_funds(model: &Model, event: &TrailEvent, sent: &[Sent
 }
 
 /// Releases the reservations that have expired when an event starts, as applying it would.
-fn expire_reservations_before(model: &mut Model, event: &TrailEvent, timestamp: Timestamp) {
+fn expire_reservations_before(model: &mut Model, event: &ReconstructedEvent, timestamp: Timestamp) {
     let start = timestamp.get() - event.transfers.len() as u64;
     model.apply(&Command::Pulse, Timestamp::new(start + Command::Pulse.timestamp_count() as u64));
 }
 
-fn check_shard(
+fn check_shard_against_model(
     trace: &RunTrace,
     model: &mut Model,
     opened: Timestamp,
-    (events, sent): (&[TrailEvent], &[SentPayment]),
+    (events, sent): (&[ReconstructedEvent], &[SentPayment]),
 ) -> AccountHistories {
     let mut states = AccountHistories::new();
     for event in events {
@@ -174,7 +174,7 @@ fn check_reads(sim_cluster: &SimCluster, states: &AccountHistories, history: &Cl
     let trace = &sim_cluster.trace;
     let Some(running) = sim_cluster.hosts.iter().find_map(|running| running.running.as_ref()) else { return };
     let directory = running.0.context().router.directory();
-    let mut reads: BTreeMap<AccountId, Vec<&BalanceReading>> = BTreeMap::new();
+    let mut reads: BTreeMap<AccountId, Vec<&ObservedBalance>> = BTreeMap::new();
     for read in &history.readings {
         if shard_of_account(&directory, read.account) == Some(shard) {
             reads.entry(read.account).or_default().push(read);

@@ -97,7 +97,7 @@ impl LogRecorder {
         let restore_shard = |shard: u32| {
             let (mut book, mut cut) = (self.initial_state(&logs, shard), LogPrefixScanner::new(until, 0));
             for (index, (_, entry_batch)) in logs.get(&shard).into_iter().flatten() {
-                if !cut.admit_next_entry(entry_batch::entry_batch_log_time(&entry_batch.body)) {
+                if !cut.next_entry_is_within_cut(entry_batch::entry_batch_log_time(&entry_batch.body)) {
                     break;
                 }
                 if let Err(fault) =
@@ -129,7 +129,7 @@ impl LogRecorder {
             }
             has_released |= replayed.iter().any(|replayed| {
                 // The body starts with the new shard's number. An earlier split may have been abandoned.
-                replayed.kind == split_command::kind::SPLIT_RELEASE_KIND
+                replayed.kind == split_command::kind::SPLIT_RELEASE_SLOTS_KIND
                     && replayed.body.starts_with(&shard.to_le_bytes())
             });
         }

@@ -25,7 +25,7 @@ const INSPECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A request to one shard's ledger and its expected result.
 #[derive(Clone, Debug)]
-pub struct TrailEvent {
+pub struct ReconstructedEvent {
     /// The timestamp of the last transfer. A rejected leg has the timestamp of the transfer before it.
     pub timestamp: Timestamp,
     /// A chain or a single transfer, as submitted to the ledger.
@@ -55,9 +55,9 @@ pub struct SentPayment {
 
 /// The reconstructed events. See the module documentation.
 #[derive(Default, Debug)]
-pub struct TransferTrail {
+pub struct ReconstructedHistory {
     /// Events by shard, in log order.
-    pub events: BTreeMap<u32, Vec<TrailEvent>>,
+    pub events: BTreeMap<u32, Vec<ReconstructedEvent>>,
     /// Cross-shard payments that have one record on the payer's shard and one on the payee's, by the payer's shard.
     pub sent: BTreeMap<u32, Vec<SentPayment>>,
     /// For each request, the timestamp at which it was posted, if it was.
@@ -75,32 +75,35 @@ fn clearing_account_of(source: u32, target: u32, transfer: &Transfer) -> Account
     clearing_account(source, target, transfer.ledger).unwrap_or(AccountId::ZERO)
 }
 
-struct TrailBuilder<'a> {
+struct HistoryReconstructor<'a> {
     run_trace: &'a RunTrace,
     history: &'a ClientHistory,
     directory: &'a Directory,
     records: BTreeMap<(u32, TransferId), Transfer>,
     /// For each reservation, the request that posted or voided it.
     resolved_by: BTreeMap<TransferId, usize>,
-    trail: TransferTrail,
+    trail: ReconstructedHistory,
 }
 
 /// Traces every transfer request.
-pub async fn reconstruct_trail(sim_cluster: &SimCluster, history: &ClientHistory) -> TransferTrail {
+pub async fn reconstruct_history(sim_cluster: &SimCluster, history: &ClientHistory) -> ReconstructedHistory {
     let Some(index) = sim_cluster.hosts.iter().find_map(|index| index.running.as_ref()) else {
-        return TransferTrail::default();
+        return ReconstructedHistory::default();
     };
     let directory = index.0.context().router.directory();
-    let mut tracer = TrailBuilder {
+    let mut tracer = HistoryReconstructor {
         run_trace: &sim_cluster.trace,
         history,
         directory: &directory,
         records: BTreeMap::new(),
         resolved_by: BTreeMap::new(),
-        trail: TransferTrail { posted: vec![None; history.transfers.len()], ..TransferTrail::default() },
+        trail: ReconstructedHistory {
+            posted: vec![None; history.transfers.len()],
+            ..ReconstructedHistory::default()
+        },
     };
     if sim_cluster.has_split {
-        tracer.trust_responses();
+        tracer.derive_posted_from_responses();
         return tracer.trail;
     }
     let mut steps = BTreeSet::new();
@@ -111,7 +114,7 @@ pub async fn reconstruct_trail(sim_cluster: &SimCluster, history: &ClientHistory
             steps.extend([(target, step_id(id, Step::Leg)), (target, step_id(id, Step::LegEnd))]);
         }
     }
-    tracer.records = read_step_records(sim_cluster, &steps).await;
+    tracer.records = read_cross_shard_step_records(sim_cluster, &steps).await;
     for (index, request) in history.transfers.iter().enumerate() {
         let status = request.response.and_then(|(_, result)| decode_transfer_status(result));
         if request.transfer.flags.intersects(POST_OR_VOID)
@@ -122,7 +125,7 @@ pub async fn reconstruct_trail(sim_cluster: &SimCluster, history: &ClientHistory
     }
     for (index, request) in history.transfers.iter().enumerate() {
         if request.chain.start == index {
-            tracer.trace_chain(&history.transfers[request.chain.clone()], index);
+            tracer.reconstruct_linked_chain(&history.transfers[request.chain.clone()], index);
         }
     }
     for events in tracer.trail.events.values_mut() {
@@ -132,7 +135,7 @@ pub async fn reconstruct_trail(sim_cluster: &SimCluster, history: &ClientHistory
 }
 
 /// Reads the records left by cross-shard steps from one replica of each shard.
-async fn read_step_records(
+async fn read_cross_shard_step_records(
     sim_cluster: &SimCluster,
     steps: &BTreeSet<(u32, TransferId)>,
 ) -> BTreeMap<(u32, TransferId), Transfer> {
@@ -159,7 +162,7 @@ async fn read_step_records(
     records
 }
 
-impl TrailBuilder<'_> {
+impl HistoryReconstructor<'_> {
     fn transfer_route(&self, transfer: &Transfer) -> Option<TransferRoute> {
         let shard = |account| shard_of_account(self.directory, account);
         match (shard(transfer.debit_account_id), shard(transfer.credit_account_id)) {
@@ -171,7 +174,7 @@ impl TrailBuilder<'_> {
         }
     }
 
-    fn add_event(&mut self, shard: u32, event: TrailEvent) {
+    fn add_event(&mut self, shard: u32, event: ReconstructedEvent) {
         self.trail.events.entry(shard).or_default().push(event);
     }
 
@@ -182,7 +185,7 @@ impl TrailBuilder<'_> {
     /// Takes the responses at face value. After customers have moved to another shard, the current cluster
     /// directory no longer shows which shard served a request, so only the set of posted transfers is known,
     /// not their order.
-    fn trust_responses(&mut self) {
+    fn derive_posted_from_responses(&mut self) {
         let history = self.history;
         for (first, request) in
             history.transfers.iter().enumerate().filter(|(index, request)| request.chain.start == *index)
@@ -197,14 +200,14 @@ impl TrailBuilder<'_> {
             if results.len() != requests.len() {
                 self.report_violation(&request.transfer, "no response, or an invalid status");
             } else if results.iter().all(|(_, status)| *status != Status::LinkedEventsCrossShards) {
-                self.trace_local(0, requests, first, &results, (0, u64::MAX));
+                self.reconstruct_local_transfer(0, requests, first, &results, (0, u64::MAX));
             }
         }
         self.trail.events.clear();
     }
 
     /// Traces a chain or a single transfer.
-    fn trace_chain(&mut self, requests: &[SubmittedTransfer], first: usize) {
+    fn reconstruct_linked_chain(&mut self, requests: &[SubmittedTransfer], first: usize) {
         let mut responses = Vec::with_capacity(requests.len());
         for request in requests {
             let response =
@@ -236,7 +239,7 @@ impl TrailBuilder<'_> {
             TransferRoute::Local(shard) => {
                 let results: Vec<(Timestamp, Status)> =
                     responses.iter().map(|(_, result, status)| (result.timestamp, *status)).collect();
-                self.trace_local(shard, requests, first, &results, window);
+                self.reconstruct_local_transfer(shard, requests, first, &results, window);
             }
             TransferRoute::CrossShard(source, target)
                 if requests[0].transfer.flags.intersects(POST_OR_VOID) =>
@@ -245,16 +248,28 @@ impl TrailBuilder<'_> {
                 let mut request = requests[0].clone();
                 let clearing = clearing_account_of(source, target, &request.transfer);
                 request.transfer.credit_account_id = clearing;
-                self.trace_local(source, &[request], first, &[(result.timestamp, status)], window);
+                self.reconstruct_local_transfer(
+                    source,
+                    &[request],
+                    first,
+                    &[(result.timestamp, status)],
+                    window,
+                );
             }
             TransferRoute::CrossShard(source, target) => {
                 let request = &requests[0];
-                self.trace_cross_shard((source, target), request, first, (result.timestamp, status), window);
+                self.reconstruct_cross_shard_transfer(
+                    (source, target),
+                    request,
+                    first,
+                    (result.timestamp, status),
+                    window,
+                );
             }
         }
     }
 
-    fn trace_local(
+    fn reconstruct_local_transfer(
         &mut self,
         shard: u32,
         requests: &[SubmittedTransfer],
@@ -299,12 +314,18 @@ impl TrailBuilder<'_> {
         let transfers = requests.iter().map(|request| request.transfer).collect();
         self.add_event(
             shard,
-            TrailEvent { timestamp: last, transfers, expected, window: Some(window), is_marker: false },
+            ReconstructedEvent {
+                timestamp: last,
+                transfers,
+                expected,
+                window: Some(window),
+                is_marker: false,
+            },
         );
     }
 
     /// Traces a cross-shard transfer through the records of its steps.
-    fn trace_cross_shard(
+    fn reconstruct_cross_shard_transfer(
         &mut self,
         (source, target): (u32, u32),
         request: &SubmittedTransfer,
@@ -316,7 +337,7 @@ impl TrailBuilder<'_> {
         let hold = self.records.get(&(source, requested.id)).filter(|record| record.is_transfer());
         let is_reserved = hold.is_some_and(|hold| hold.flags.contains(TransferFlags::PENDING));
         if !requested.flags.contains(TransferFlags::PENDING) && !is_reserved {
-            return self.trace_payment(
+            return self.reconstruct_cross_shard_payment(
                 (source, target),
                 request,
                 index,
@@ -332,7 +353,7 @@ impl TrailBuilder<'_> {
         };
         let record = |tracer: &Self, shard, id| tracer.records.get(&(shard, id)).copied();
         let leg_record = record(self, target, step_id(requested.id, Step::Leg));
-        let single_event = |timestamp, transfer, status, window| TrailEvent {
+        let single_event = |timestamp, transfer, status, window| ReconstructedEvent {
             timestamp,
             transfers: vec![transfer],
             expected: vec![status],
@@ -374,17 +395,17 @@ impl TrailBuilder<'_> {
             let stored_status = u16::try_from(leg_record.user_data_32).ok().and_then(Status::from_number);
             let rejection_status = stored_status.unwrap_or(Status::IdAlreadyFailed);
             let rejected = single_event(leg_record.timestamp, leg, rejection_status, None);
-            self.add_event(target, TrailEvent { is_marker: true, ..rejected });
+            self.add_event(target, ReconstructedEvent { is_marker: true, ..rejected });
             if client_status != rejection_status && client_status != Status::IdAlreadyFailed {
                 self.report_violation(&requested, &format!("the payee's shard returned {rejection_status}, but the client received {client_status}"));
             }
             self.run_trace.record_coverage("cross-shard transfer rejected by the payee's shard");
         }
-        self.trace_settlement((source, target), &requested, leg_record.is_transfer(), window);
+        self.reconstruct_settlement((source, target), &requested, leg_record.is_transfer(), window);
     }
 
     /// Traces a cross-shard payment that has one record on each side.
-    fn trace_payment(
+    fn reconstruct_cross_shard_payment(
         &mut self,
         (source, target): (u32, u32),
         request: &SubmittedTransfer,
@@ -399,7 +420,7 @@ impl TrailBuilder<'_> {
             Transfer { debit_account_id: clearing, ..requested },
         );
         let [paid, arrived] = [source, target].map(|shard| self.records.get(&(shard, requested.id)).copied());
-        let single_event = |timestamp, transfer, status, window| TrailEvent {
+        let single_event = |timestamp, transfer, status, window| ReconstructedEvent {
             timestamp,
             transfers: vec![transfer],
             expected: vec![status],
@@ -445,7 +466,7 @@ impl TrailBuilder<'_> {
                 let stored_status = u16::try_from(marker.user_data_32).ok().and_then(Status::from_number);
                 let rejection_status = stored_status.unwrap_or(Status::IdAlreadyFailed);
                 let rejected = single_event(marker.timestamp, incoming, rejection_status, None);
-                self.add_event(target, TrailEvent { is_marker: true, ..rejected });
+                self.add_event(target, ReconstructedEvent { is_marker: true, ..rejected });
                 if client_status != rejection_status && client_status != Status::IdAlreadyFailed {
                     let message = format!(
                         "the payee's shard returned {rejection_status}, but the client received \
@@ -476,7 +497,7 @@ impl TrailBuilder<'_> {
     }
 
     /// Traces how both sides of a cross-shard transfer were resolved.
-    fn trace_settlement(
+    fn reconstruct_settlement(
         &mut self,
         (source, target): (u32, u32),
         requested: &Transfer,
@@ -499,7 +520,7 @@ impl TrailBuilder<'_> {
             ..Transfer::default()
         };
         let posts = |record: &Transfer| record.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
-        let event = |record: &Transfer, transfer, window| TrailEvent {
+        let event = |record: &Transfer, transfer, window| ReconstructedEvent {
             timestamp: record.timestamp,
             transfers: vec![transfer],
             expected: vec![Status::Created],

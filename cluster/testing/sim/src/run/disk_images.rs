@@ -5,7 +5,7 @@
 //! lost its disk, or the image is missing nothing that matters. In both cases no acknowledged write is lost.
 
 use super::membership::OperatorRequest;
-use super::{FaultEnd, SimRun};
+use super::{FaultToHeal, SimRun};
 use fen_api::wire;
 use fen_net::{NodeId, PeerRejection};
 use std::time::Duration;
@@ -18,7 +18,7 @@ const QUIESCENCE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl SimRun {
     /// Returns whether any other node rejects this one because of a stale disk.
-    fn is_rejected(&self, id: u64) -> bool {
+    fn is_rejected_for_stale_disk(&self, id: u64) -> bool {
         let others = self.sim_cluster.hosts.iter().filter(|host| host.id != id);
         let others = others.filter_map(|host| host.running.as_ref());
         let mut rejected = others.flat_map(|(node, _)| node.context().router.rejected_peers());
@@ -34,9 +34,9 @@ impl SimRun {
 
     /// Returns whether an image exists and all other nodes are running and connected, so that a peer can
     /// detect the stale disk.
-    fn can_restore(&self, node: usize) -> bool {
-        let disconnects = |end: &FaultEnd| {
-            !matches!(end, FaultEnd::Slow(_) | FaultEnd::SlowDisk(_) | FaultEnd::LongOutage(_))
+    fn can_restore_disk_image(&self, node: usize) -> bool {
+        let disconnects = |end: &FaultToHeal| {
+            !matches!(end, FaultToHeal::Slow(_) | FaultToHeal::SlowDisk(_) | FaultToHeal::LongOutage(_))
         };
         let (host, directory) = (&self.sim_cluster.hosts[node], self.cluster_directory());
         let is_member =
@@ -63,7 +63,10 @@ impl SimRun {
     pub(super) async fn restore_disk_image(&mut self, node: usize) {
         let id = self.sim_cluster.hosts[node].id;
         let deadline = Instant::now() + QUIESCENCE_TIMEOUT;
-        while !self.can_restore(node) || !self.is_reconciled().await || !self.can_restore(node) {
+        while !self.can_restore_disk_image(node)
+            || !self.is_reconciled().await
+            || !self.can_restore_disk_image(node)
+        {
             if self.sim_cluster.hosts[node].image.is_none() || Instant::now() > deadline {
                 return self.trace.record_coverage("stale disk fault skipped");
             }
@@ -79,7 +82,7 @@ impl SimRun {
         self.start(node).await;
         // Its disk may fail like any other, in which case the node is restarted.
         while self.sim_cluster.hosts[node].running.is_none()
-            && !self.is_rejected(id)
+            && !self.is_rejected_for_stale_disk(id)
             && Instant::now() < deadline
         {
             self.run_supervision_round().await;
@@ -88,7 +91,7 @@ impl SimRun {
             // A busy peer may report the rejection slightly later.
             let _timed_out = tokio::time::timeout(PEER_CONTACT_TIMEOUT, started.wait_for_fatal_error()).await;
         }
-        if self.is_rejected(id) {
+        if self.is_rejected_for_stale_disk(id) {
             self.trace.record_coverage("node with a stale disk rejected");
             self.sim_cluster.stop(node, true).await;
             self.pending_restarts.remove(&node);

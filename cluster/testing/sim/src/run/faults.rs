@@ -1,7 +1,7 @@
 //! Injects the faults of a run's plan into nodes, disks, clocks and the network.
 
-use super::{FaultEnd, SimRun};
-use crate::disk::BadWrite;
+use super::{FaultToHeal, SimRun};
+use crate::disk::SilentWriteFault;
 use crate::plan::PlannedFault;
 use fen_cluster::Node;
 use fen_net::NodeId;
@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// A bootstrapped cluster has written more than this to its log.
-const LOG_PREFIX_BYTES: u64 = 32 << 10;
+const BOOTSTRAPPED_LOG_BYTES_MIN: u64 = 32 << 10;
 
 impl SimRun {
     /// Injects one fault.
@@ -23,7 +23,7 @@ impl SimRun {
             .next()
             .unwrap_or_default()
             .to_owned();
-        if self.has_target(fault) {
+        if self.fault_has_target(fault) {
             self.trace.record_fault(&kind, &description);
         } else {
             self.trace.log(&format!("{description} has no target"));
@@ -58,15 +58,15 @@ impl SimRun {
             }
             PlannedFault::DegradedNetwork { conditions, duration_ms } => {
                 self.sim_cluster.network.set_conditions(conditions);
-                self.schedule_fault_end(duration_ms, FaultEnd::DegradedNetwork);
+                self.schedule_fault_end(duration_ms, FaultToHeal::DegradedNetwork);
             }
             PlannedFault::Slow { node, delay_ms_max, duration_ms } => {
                 self.sim_cluster.hosts[node].latency.set_delay_ms_max(delay_ms_max);
-                self.schedule_fault_end(duration_ms, FaultEnd::Slow(node));
+                self.schedule_fault_end(duration_ms, FaultToHeal::Slow(node));
             }
             PlannedFault::SlowDisk { node, delay_ms_max, duration_ms } => {
                 self.sim_cluster.hosts[node].latency.set_disk_delay_ms_max(delay_ms_max);
-                self.schedule_fault_end(duration_ms, FaultEnd::SlowDisk(node));
+                self.schedule_fault_end(duration_ms, FaultToHeal::SlowDisk(node));
             }
             PlannedFault::ClockSkew { node, skew_ms } => {
                 self.sim_cluster.hosts[node].clock.set_skew_ms(skew_ms);
@@ -78,7 +78,7 @@ impl SimRun {
             PlannedFault::DiskFull { node, duration_ms } => {
                 let disk = &self.sim_cluster.hosts[node].disk;
                 disk.set_capacity(Some(disk.used_bytes()));
-                self.schedule_fault_end(duration_ms, FaultEnd::DiskFull(node));
+                self.schedule_fault_end(duration_ms, FaultToHeal::DiskFull(node));
             }
             PlannedFault::DiskError { node, after_calls, torn } => {
                 let effect =
@@ -96,7 +96,7 @@ impl SimRun {
             PlannedFault::BitRot { node, bits } => self.inject_bit_rot(node, bits).await,
             PlannedFault::LongOutage { node, down_ms } => {
                 self.stop(node, false, Duration::from_millis(down_ms)).await;
-                self.schedule_fault_end(down_ms.saturating_sub(200), FaultEnd::LongOutage(node));
+                self.schedule_fault_end(down_ms.saturating_sub(200), FaultToHeal::LongOutage(node));
             }
             PlannedFault::DiskImage { node } => self.make_disk_image(node),
             PlannedFault::RestoreDiskImage { node } => self.restore_disk_image(node).await,
@@ -106,7 +106,7 @@ impl SimRun {
     }
 
     /// Returns whether the fault has a target.
-    fn has_target(&self, fault: PlannedFault) -> bool {
+    fn fault_has_target(&self, fault: PlannedFault) -> bool {
         let is_running = |node: usize| self.sim_cluster.hosts[node].running.is_some();
         match fault {
             PlannedFault::Kill { node, .. }
@@ -150,14 +150,14 @@ impl SimRun {
 
     fn block_links(&mut self, links: Vec<(u64, u64)>, duration_ms: u64) {
         self.sim_cluster.network.block_routes(&links);
-        self.schedule_fault_end(duration_ms, FaultEnd::Partition(links));
+        self.schedule_fault_end(duration_ms, FaultToHeal::Partition(links));
     }
 
     /// Injects silent corruption into the one disk that is allowed to have it.
-    async fn inject_silent_corruption(&mut self, node: usize, writes: u64, mode: BadWrite) {
+    async fn inject_silent_corruption(&mut self, node: usize, writes: u64, mode: SilentWriteFault) {
         self.sim_cluster.hosts[node].disk_corrupted = true;
         if let Some((_, disk_session)) = &self.sim_cluster.hosts[node].running {
-            disk_session.inject_bad_write(writes, mode);
+            disk_session.inject_silent_write_fault(writes, mode);
         }
         self.trigger_snapshots(node).await;
     }
@@ -181,7 +181,7 @@ impl SimRun {
         let log = list_non_empty_files(&disk, "log");
         if self.rng.chance(200_000)
             && let Some((path, size)) = log.iter().min()
-            && disk.flip_bit(path, self.rng.below(LOG_PREFIX_BYTES.min(*size)), 0)
+            && disk.flip_bit(path, self.rng.below(BOOTSTRAPPED_LOG_BYTES_MIN.min(*size)), 0)
         {
             self.trace.record_coverage("bit flipped in the log");
         }

@@ -23,7 +23,7 @@ use tonic::{Request, Status};
 /// The number of retries before a change that involves an unresponsive node is abandoned.
 const RETRIES_MAX: u32 = 10;
 /// The number of supervision rounds for which a fault waits for a split to start.
-const SPLIT_START_ROUNDS: u32 = 40;
+const SPLIT_START_WAIT_ROUNDS: u32 = 40;
 /// A backup that takes longer than this is abandoned.
 const BACKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -40,12 +40,15 @@ pub(super) enum OperatorRequest {
 
 /// The responses to a request that the operator distinguishes from errors.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum ChangeOutcome {
+enum OperatorRequestOutcome {
     Accepted,
     NodeUnresponsive,
 }
 
-async fn send_request(gateway: Gateway, operator_request: OperatorRequest) -> Result<ChangeOutcome, Status> {
+async fn send_request(
+    gateway: Gateway,
+    operator_request: OperatorRequest,
+) -> Result<OperatorRequestOutcome, Status> {
     let response = match operator_request {
         OperatorRequest::Join(node) => gateway.add_node(Request::new(node)).await,
         OperatorRequest::Replace(request) => gateway.replace_node(Request::new(request)).await,
@@ -54,9 +57,9 @@ async fn send_request(gateway: Gateway, operator_request: OperatorRequest) -> Re
         OperatorRequest::AddShard(request) => gateway.add_shard(Request::new(request)).await,
         OperatorRequest::CancelSplit(request) => gateway.cancel_split(Request::new(request)).await,
     };
-    let Err(status) = response else { return Ok(ChangeOutcome::Accepted) };
+    let Err(status) = response else { return Ok(OperatorRequestOutcome::Accepted) };
     if findings::cause_of(&status).is_some_and(|cause| cause.code == FindingCode::NodeUnresponsive) {
-        return Ok(ChangeOutcome::NodeUnresponsive);
+        return Ok(OperatorRequestOutcome::NodeUnresponsive);
     }
     Err(status)
 }
@@ -106,7 +109,7 @@ impl SimRun {
 
     /// Waits for a split to start, and then for a further delay. Returns the new shard.
     async fn await_split(&mut self, delay_ms: u64) -> Option<ShardEntry> {
-        for _round in 0..SPLIT_START_ROUNDS {
+        for _round in 0..SPLIT_START_WAIT_ROUNDS {
             if let Some(shard_split) =
                 self.cluster_directory().and_then(|directory| directory.shard_split.clone())
             {
@@ -129,7 +132,7 @@ impl SimRun {
             // A node involved in the change may currently be down or partitioned. The operator waits for that
             // to be fixed and retries.
             for _retry in 0..RETRIES_MAX {
-                if result != Ok(ChangeOutcome::NodeUnresponsive) {
+                if result != Ok(OperatorRequestOutcome::NodeUnresponsive) {
                     break;
                 }
                 operator
@@ -141,7 +144,7 @@ impl SimRun {
                     .try_call_with_retry(|endpoint| send_request(endpoint.gateway, operator_request.clone()))
                     .await;
             }
-            let is_rejected = result != Ok(ChangeOutcome::Accepted);
+            let is_rejected = result != Ok(OperatorRequestOutcome::Accepted);
             operator.context.trace.record_coverage(match (&operator_request, is_rejected) {
                 (OperatorRequest::Upgrade(_), true) => "upgrade rejected because a node does not support it",
                 (_, true) => "membership change rejected",
@@ -168,7 +171,7 @@ impl SimRun {
                 let result = tokio::select! {
                     biased;
                     () = endpoint.disk_session.wait_until_ended() => Err("the node has stopped".to_owned()),
-                    result = tokio::time::timeout(BACKUP_TIMEOUT, backups::take_and_check(&endpoint, &trace)) => {
+                    result = tokio::time::timeout(BACKUP_TIMEOUT, backups::take_and_check_backup(&endpoint, &trace)) => {
                         result.unwrap_or_else(|_elapsed| Err("timed out".to_owned()))
                     }
                 };
@@ -191,7 +194,7 @@ impl SimRun {
         let Some((node, _)) = running else { return false };
         send_request(node.gateway().clone(), OperatorRequest::Upgrade(wire::UpgradeRequest::default()))
             .await
-            .is_ok_and(|outcome| outcome == ChangeOutcome::Accepted)
+            .is_ok_and(|outcome| outcome == OperatorRequestOutcome::Accepted)
     }
 
     /// Returns whether a cluster member is permanently lost and not yet replaced.
@@ -251,7 +254,7 @@ impl SimRun {
     }
 
     /// Returns the nodes that can host new replicas, excluding lost nodes and the one with silent corruption.
-    fn eligible_nodes(&self, directory: &Directory) -> Vec<u64> {
+    fn nodes_eligible_for_replicas(&self, directory: &Directory) -> Vec<u64> {
         let is_eligible = |node: &u64| {
             let host = self.sim_cluster.hosts.iter().find(|host| host.id == *node);
             !directory.leaving.contains(node)
@@ -263,7 +266,7 @@ impl SimRun {
     /// Builds a request for a new shard on three eligible nodes.
     fn split_request(&mut self, random: usize) -> Option<OperatorRequest> {
         let directory = self.cluster_directory()?;
-        let mut nodes = self.eligible_nodes(&directory);
+        let mut nodes = self.nodes_eligible_for_replicas(&directory);
         let count = nodes.len();
         nodes.rotate_left(random.checked_rem(count)?);
         nodes.truncate(3);
@@ -287,8 +290,11 @@ impl SimRun {
     fn move_request(&self, shard: u32, random: usize) -> Option<OperatorRequest> {
         let directory = self.cluster_directory()?;
         let replicas = &directory.shards.iter().find(|entry| entry.group == shard)?.wanted;
-        let others: Vec<u64> =
-            self.eligible_nodes(&directory).into_iter().filter(|node| !replicas.contains(node)).collect();
+        let others: Vec<u64> = self
+            .nodes_eligible_for_replicas(&directory)
+            .into_iter()
+            .filter(|node| !replicas.contains(node))
+            .collect();
         let from = *replicas.get(random % replicas.len().max(1))?;
         let to = *others.get(random % others.len().max(1))?;
         Some(OperatorRequest::Move(wire::MoveReplicaRequest { group: shard, from, to }))

@@ -154,7 +154,7 @@ impl TwoSiteRun {
             }
             self.run_supervision_round().await;
         }
-        oracle::check_clearing(&self.sites[1]).await;
+        oracle::check_clearing_sums_to_zero(&self.sites[1]).await;
         let verified = loop {
             if let Some(endpoint) = self.client_context.random_endpoint(&mut self.rng)
                 && let Ok(verified) = endpoint.gateway.verify(Request::new(wire::VerifyRequest {})).await

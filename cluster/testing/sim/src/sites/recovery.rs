@@ -52,7 +52,7 @@ enum RecoveryKind {
 /// The records of each shard, in order.
 type ShardRecords = BTreeMap<u32, Vec<Transfer>>;
 
-fn open_chunk_records(machine: &ShardMachine) -> Vec<Transfer> {
+fn transfers_in_open_chunk(machine: &ShardMachine) -> Vec<Transfer> {
     let chunk = machine.shard().book().tail().open_chunk();
     assert_eq!(chunk.number, 0, "a run fits in one chunk");
     chunk.records.clone()
@@ -63,8 +63,11 @@ async fn read_live_records(site: &SimCluster) -> ShardRecords {
     let mut books = ShardRecords::new();
     for (node, _) in site.hosts.iter().filter_map(|host| host.running.as_ref()) {
         for proposer in node.context().router.proposers() {
-            let records =
-                proposer.group().read_local(|machine| open_chunk_records(machine)).await.unwrap_or_default();
+            let records = proposer
+                .group()
+                .read_local(|machine| transfers_in_open_chunk(machine))
+                .await
+                .unwrap_or_default();
             let longest = books.entry(proposer.group().id().0).or_default();
             if records.len() > longest.len() {
                 *longest = records;
@@ -84,7 +87,7 @@ fn read_records_from_disk(site: &SimCluster) -> std::io::Result<ShardRecords> {
         let (executor, space) = (Executor::Tasks(host.latency.clone()), DiskSpace::default());
         books.insert(
             group,
-            open_chunk_records(&ShardMachine::open(
+            transfers_in_open_chunk(&ShardMachine::open(
                 group,
                 ReleaseVersions::CURRENT.behaviour,
                 executor,
@@ -97,7 +100,7 @@ fn read_records_from_disk(site: &SimCluster) -> std::io::Result<ShardRecords> {
 }
 
 /// Cuts a promoted site's books at the takeover, whose feed position counts each shard's records.
-fn cut_at_takeover(mut books: ShardRecords, feed: &str) -> Result<ShardRecords, String> {
+fn truncate_records_at_failover(mut books: ShardRecords, feed: &str) -> Result<ShardRecords, String> {
     let cut = |position: &str| {
         let (group, position) = position.split_once(':')?;
         let (group, count): (u32, usize) = (group.parse().ok()?, position.split('.').next()?.parse().ok()?);
@@ -120,7 +123,7 @@ fn export_disk(disk: &MemoryDisk, to: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-fn check_prefix(recovered: &ShardRecords, real: &ShardRecords) -> Result<(), String> {
+fn check_recovered_is_prefix(recovered: &ShardRecords, real: &ShardRecords) -> Result<(), String> {
     for (group, records) in recovered {
         let real = real.get(group).ok_or_else(|| format!("the recovered shard {group} never existed"))?;
         if let Some((number, record)) =
@@ -187,7 +190,8 @@ impl TwoSiteRun {
         }
         let takeover = self.fail_over().await?;
         let missing = self.check_recovered_site(clients).await?;
-        let recovered = cut_at_takeover(read_live_records(&self.sites[1]).await, &takeover.feed)?;
+        let recovered =
+            truncate_records_at_failover(read_live_records(&self.sites[1]).await, &takeover.feed)?;
         for host in &mut self.sites[0].hosts {
             host.image = None;
         }
@@ -201,7 +205,7 @@ impl TwoSiteRun {
             self.sites[0].start(index).await;
         }
         self.supervise_for(Duration::from_secs(3)).await;
-        check_prefix(&recovered, &read_live_records(&self.sites[0]).await)
+        check_recovered_is_prefix(&recovered, &read_live_records(&self.sites[0]).await)
     }
 
     /// Copies the standby's fence to the primary's own archive.
@@ -239,18 +243,19 @@ impl TwoSiteRun {
         if !takeover.is_lossless {
             return Err("a planned switchover is not reported as lossless".to_owned());
         }
-        self.wait_until_served(Instant::now()).await?;
+        self.wait_until_clients_are_served(Instant::now()).await?;
         self.recovery_point_ms = u64::MAX;
         self.check_recovered_site(clients).await?;
-        let recovered = cut_at_takeover(read_live_records(&self.sites[1]).await, &takeover.feed)?;
+        let recovered =
+            truncate_records_at_failover(read_live_records(&self.sites[1]).await, &takeover.feed)?;
         let mut real = read_live_records(&self.sites[0]).await;
-        check_prefix(&recovered, &real)?;
+        check_recovered_is_prefix(&recovered, &real)?;
         real.retain(|group, _| recovered.contains_key(group));
         // Reservations still expire on a fenced site.
         for records in real.values_mut() {
             while records.pop_if(|record| record.flags.contains(TransferFlags::EXPIRY)).is_some() {}
         }
-        check_prefix(&real, &recovered)
+        check_recovered_is_prefix(&real, &recovered)
     }
 
     async fn recover_by_restore(
@@ -269,7 +274,7 @@ impl TwoSiteRun {
             backup::restore_to_point_in_time(backups, (None, &target), configs, None, &|_progress| {})
         })?;
         let recovered = read_records_from_disk(&site).map_err(|error| error.to_string())?;
-        check_prefix(&recovered, &read_live_records(&self.sites[0]).await)?;
+        check_recovered_is_prefix(&recovered, &read_live_records(&self.sites[0]).await)?;
         self.check_no_transfers_after(&recovered, until_ms + CLOCK_TOLERANCE_MS)?;
         self.start_site(site).await;
         self.sites[0].is_lost = true;

@@ -126,12 +126,12 @@ impl WorkList {
         self.next =
             self.loans.last().filter(|_| has_more).map(|case| case.pagination_cursor(&self.sort).to_string());
         self.total = self.total.saturating_add(other.total);
-        self.business_date = earlier_date(self.business_date, other.business_date);
+        self.business_date = earlier_business_date(self.business_date, other.business_date);
         self
     }
 }
 
 /// Returns the earlier business date of two shards.
-pub(super) fn earlier_date(one: Option<Date>, other: Option<Date>) -> Option<Date> {
+pub(super) fn earlier_business_date(one: Option<Date>, other: Option<Date>) -> Option<Date> {
     one.into_iter().chain(other).min_by_key(|date| date.0)
 }

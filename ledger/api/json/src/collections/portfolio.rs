@@ -3,7 +3,7 @@
 //! Each report is a list of rows of sums. The rows of shards are added, and the percentages are calculated
 //! from the result. A month-end is reported only once every shard has closed it.
 
-use super::lists::earlier_date;
+use super::lists::earlier_business_date;
 use super::queries::PortfolioQuery;
 use crate::responses::{Date, MinorUnits, responses};
 use fen_book::Book;
@@ -138,9 +138,9 @@ fn monthly_portfolio_totals(book: &Book, query: &PortfolioQuery) -> Vec<Collecti
 }
 
 /// The part of a row that determines its position: currency, group (numbers in numeric order) and date.
-type GroupKey = (u32, Option<u128>, String, Day);
+type RowSortKey = (u32, Option<u128>, String, Day);
 
-fn group_key(ledger: u32, group: &str, date: Option<Date>) -> GroupKey {
+fn row_sort_key(ledger: u32, group: &str, date: Option<Date>) -> RowSortKey {
     (ledger, group.parse().ok(), group.to_owned(), date.map_or(Day::MAX, |date| date.0))
 }
 
@@ -209,13 +209,13 @@ impl PortfolioQuality {
 
     pub(crate) fn merge(mut self, other: Self) -> Self {
         self.rows.extend(other.rows);
-        Self::from_summed_rows(earlier_date(self.business_date, other.business_date), self.rows)
+        Self::from_summed_rows(earlier_business_date(self.business_date, other.business_date), self.rows)
     }
 
     fn from_summed_rows(business_date: Option<Date>, rows: Vec<QualityRow>) -> Self {
-        let mut sums: BTreeMap<GroupKey, QualityRow> = BTreeMap::new();
+        let mut sums: BTreeMap<RowSortKey, QualityRow> = BTreeMap::new();
         for row in rows.into_iter().filter(|row| is_current_or_closed_month(row.month_end, business_date)) {
-            let key = group_key(row.ledger, &row.group, row.month_end);
+            let key = row_sort_key(row.ledger, &row.group, row.month_end);
             sums.entry(key).and_modify(|sum| sum.add_row_totals(&row)).or_insert(row);
         }
         Self { business_date, rows: sums.into_values().map(QualityRow::with_calculated_ratios).collect() }
@@ -249,14 +249,15 @@ impl RollRates {
 
     pub(crate) fn merge(mut self, other: Self) -> Self {
         self.rows.extend(other.rows);
-        Self::from_summed_rows(earlier_date(self.business_date, other.business_date), self.rows)
+        Self::from_summed_rows(earlier_business_date(self.business_date, other.business_date), self.rows)
     }
 
     fn from_summed_rows(business_date: Option<Date>, rows: Vec<RollRow>) -> Self {
         let index = |state: &str| ROLL_RATE_STATES.iter().position(|name| *name == state).unwrap_or_default();
-        let mut buckets: BTreeMap<(GroupKey, usize), BTreeMap<usize, RollRow>> = BTreeMap::new();
+        let mut buckets: BTreeMap<(RowSortKey, usize), BTreeMap<usize, RollRow>> = BTreeMap::new();
         for row in rows.into_iter().filter(|row| is_current_or_closed_month(row.month_end, business_date)) {
-            let bucket = buckets.entry((group_key(row.ledger, &row.group, row.month_end), index(&row.from)));
+            let bucket =
+                buckets.entry((row_sort_key(row.ledger, &row.group, row.month_end), index(&row.from)));
             let transition = bucket.or_default().entry(index(&row.to)).and_modify(|sum| {
                 sum.loans = sum.loans.saturating_add(row.loans);
                 add_saturating(&mut sum.principal, row.principal);
@@ -316,7 +317,7 @@ impl VintagePoint {
         self.loans == 0 && [self.disbursed, self.principal, self.written_off] == [MinorUnits(0); 3]
     }
 
-    fn with_ratios(mut self) -> Self {
+    fn with_bad_loan_ratios(mut self) -> Self {
         self.bad_30_percent =
             format_percentage(self.par_30.0.saturating_add(self.written_off.0), self.disbursed.0);
         self.bad_90_percent =
@@ -351,19 +352,19 @@ impl VintageCurves {
 
     pub(crate) fn merge(mut self, other: Self) -> Self {
         self.rows.extend(other.rows);
-        Self::from_summed_points(earlier_date(self.business_date, other.business_date), self.rows)
+        Self::from_summed_points(earlier_business_date(self.business_date, other.business_date), self.rows)
     }
 
     fn from_summed_points(business_date: Option<Date>, rows: Vec<VintagePoint>) -> Self {
-        let mut sums: BTreeMap<(GroupKey, String, u32), VintagePoint> = BTreeMap::new();
+        let mut sums: BTreeMap<(RowSortKey, String, u32), VintagePoint> = BTreeMap::new();
         for row in
             rows.into_iter().filter(|row| is_current_or_closed_month(Some(row.month_end), business_date))
         {
-            let key = (group_key(row.ledger, &row.group, None), row.vintage.clone(), row.months_on_book);
+            let key = (row_sort_key(row.ledger, &row.group, None), row.vintage.clone(), row.months_on_book);
             sums.entry(key).and_modify(|sum| sum.add_point_totals(&row)).or_insert(row);
         }
         let rows = sums.into_values().filter(|row| !row.is_empty());
-        Self { business_date, rows: rows.map(VintagePoint::with_ratios).collect() }
+        Self { business_date, rows: rows.map(VintagePoint::with_bad_loan_ratios).collect() }
     }
 }
 

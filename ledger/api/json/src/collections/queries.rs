@@ -9,11 +9,11 @@ use fen_book::collections::{GroupBy, ListCursor, LoanFilter, WorkListSortOrder};
 use fen_terms::Day;
 
 /// The maximum number of loans on a page.
-pub const PAGE_LOANS_MAX: u32 = 500;
+pub const LOANS_PER_PAGE_MAX: u32 = 500;
 /// The default number of loans on a page.
-const PAGE_LOANS_DEFAULT: u32 = 50;
+const LOANS_PER_PAGE_DEFAULT: u32 = 50;
 /// The maximum number of days that a list of dues looks ahead.
-pub const DUE_DAYS_MAX: u32 = 366;
+pub const DUE_SOON_DAYS_MAX: u32 = 366;
 /// The maximum number of earlier month-ends in a report.
 pub const REPORT_MONTHS_MAX: u32 = 600;
 
@@ -74,7 +74,7 @@ pub struct PortfolioQuery {
 
 /// Returns the size of a page.
 pub(super) fn page_size_or_default(limit: u32) -> u32 {
-    if limit == 0 { PAGE_LOANS_DEFAULT } else { limit.min(PAGE_LOANS_MAX) }
+    if limit == 0 { LOANS_PER_PAGE_DEFAULT } else { limit.min(LOANS_PER_PAGE_MAX) }
 }
 
 /// Parses a field that may be absent or null.
@@ -87,7 +87,7 @@ fn parse_optional_field<T>(
 }
 
 /// Parses a number up to `max`. An absent field is zero.
-fn parse_bounded(json: Option<&Json>, name: &str, max: u32) -> Result<u32, FieldError> {
+fn parse_bounded_integer(json: Option<&Json>, name: &str, max: u32) -> Result<u32, FieldError> {
     let number = parse_optional_field(json, name, parse_integer::<u32>)?.unwrap_or_default();
     if number <= max {
         Ok(number)
@@ -184,12 +184,12 @@ impl ReportRequest for WorkListQuery {
             field_values(fields, names)?;
         Ok(Self {
             filter: parse_loan_filter([products, officer, branch])?,
-            days_min: parse_bounded(days_min, "days_min", u32::MAX)?,
+            days_min: parse_bounded_integer(days_min, "days_min", u32::MAX)?,
             days_max: parse_optional_field(days_max, "days_max", parse_integer::<u32>)?,
             amount_min: parse_optional_field(amount_min, "amount_min", parse_integer::<u64>)?
                 .unwrap_or_default(),
             sort: parse_optional_field(sort, "sort", parse_sort_order)?.unwrap_or_default(),
-            limit: parse_bounded(limit, "limit", PAGE_LOANS_MAX)?,
+            limit: parse_bounded_integer(limit, "limit", LOANS_PER_PAGE_MAX)?,
             after: parse_optional_field(after, "after", parse_cursor)?,
         })
     }
@@ -226,8 +226,8 @@ impl ReportRequest for LoansDueSoonQuery {
             field_values(fields, ["product_ids", "officer", "branch", "days", "limit", "after"])?;
         Ok(Self {
             filter: parse_loan_filter([products, officer, branch])?,
-            days: parse_bounded(days, "days", DUE_DAYS_MAX)?,
-            limit: parse_bounded(limit, "limit", PAGE_LOANS_MAX)?,
+            days: parse_bounded_integer(days, "days", DUE_SOON_DAYS_MAX)?,
+            limit: parse_bounded_integer(limit, "limit", LOANS_PER_PAGE_MAX)?,
             after: parse_optional_field(after, "after", parse_cursor)?,
         })
     }
@@ -259,7 +259,7 @@ impl ReportRequest for PortfolioQuery {
             filter: parse_loan_filter([products, officer, branch])?,
             by: parse_optional_field(by, "by", parse_group_by)?.unwrap_or_default(),
             as_of: parse_optional_field(as_of, "as_of", parse_month_end)?,
-            months: parse_bounded(months, "months", REPORT_MONTHS_MAX)?,
+            months: parse_bounded_integer(months, "months", REPORT_MONTHS_MAX)?,
         })
     }
 

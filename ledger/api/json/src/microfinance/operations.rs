@@ -29,7 +29,7 @@ pub(crate) fn parse_microfinance_action(op: Op, fields: &ObjectFields) -> Result
         Op::DisburseTakingsLoan => Action::Disburse {
             loan_id: loan()?,
             product_id: number("product_id")?,
-            terms: parse_takings_terms(fields)?,
+            terms: parse_takings_loan_terms(fields)?,
         },
         Op::RepayTakingsLoan => {
             Action::Repay { id: number("id")?, loan_id: loan()?, amount: amount("amount")? }
@@ -61,14 +61,15 @@ pub(crate) fn parse_microfinance_action(op: Op, fields: &ObjectFields) -> Result
         Op::SetGroup => Action::SetGroup { members: fields.parse_required("members", parse_group_members)? },
         Op::SecureByGroup => Action::SecureByGroup { loan_id: loan()? },
         Op::CallGroup => Action::CallGroup { id: number("id")?, loan_id: loan()? },
-        Op::SetCoverPolicy => {
-            Action::SetCoverPolicy { product_id: number("product_id")?, policy: parse_cover_policy(fields)? }
-        }
+        Op::SetCoverPolicy => Action::SetCoverPolicy {
+            product_id: number("product_id")?,
+            policy: parse_provision_relief_policy(fields)?,
+        },
         _ => return Err(fields.path_of("op").field_error("is not an operation on an agreement")),
     })
 }
 
-fn parse_takings_terms(fields: &ObjectFields) -> Result<TakingsTerms, FieldError> {
+fn parse_takings_loan_terms(fields: &ObjectFields) -> Result<TakingsTerms, FieldError> {
     let minimum = fields.parse_optional("minimum", parse_minor_units)?;
     let terms = TakingsTerms {
         amount: Amount::new(fields.parse_required("amount", parse_minor_units)?),
@@ -87,7 +88,7 @@ fn parse_takings_terms(fields: &ObjectFields) -> Result<TakingsTerms, FieldError
             .path_of("minimum_divisor")
             .field_error("must be at least 1, and cannot be combined with minimum"));
     }
-    let terms = divisor.map_or(terms, |divisor| terms.with_minimum_divisor(divisor));
+    let terms = divisor.map_or(terms, |divisor| terms.with_minimum_payment_divisor(divisor));
     match terms.first_contradiction() {
         Some(MicrofinanceStatus::YearlyTakingsOutOfRange) if terms.yearly_takings.get() <= MONEY_MAX => {
             let reason = "conflicts with amount and share: repayment would take more than 30,000 days";
@@ -98,7 +99,7 @@ fn parse_takings_terms(fields: &ObjectFields) -> Result<TakingsTerms, FieldError
     }
 }
 
-fn parse_cover_policy(fields: &ObjectFields) -> Result<ProvisionCoverPolicy, FieldError> {
+fn parse_provision_relief_policy(fields: &ObjectFields) -> Result<ProvisionCoverPolicy, FieldError> {
     let weight = |name: &str| match fields.parse_optional(name, parse_percent)? {
         Some(weight) if weight.exceeds_hundred() => {
             Err(fields.path_of(name).field_error("must be at most 100"))
@@ -129,7 +130,7 @@ fn parse_group_members(json: &Json, path: &FieldPath) -> Result<Vec<AccountId>, 
 }
 
 /// Appends the fields of an applied operation for the change feed.
-pub(crate) fn write_microfinance(out: &mut String, action: &Action) {
+pub(crate) fn write_microfinance_fields(out: &mut String, action: &Action) {
     let ids =
         [("id", action.payment_id()), ("loan_id", action.loan_id()), ("product_id", action.product_id())];
     for (name, value) in ids {
@@ -138,7 +139,7 @@ pub(crate) fn write_microfinance(out: &mut String, action: &Action) {
         }
     }
     match action {
-        Action::Disburse { terms, .. } => write_terms(out, terms),
+        Action::Disburse { terms, .. } => write_takings_loan_terms(out, terms),
         Action::Repay { amount, .. } => append!(out, ",\"amount\":\"{amount}\""),
         Action::AddGuarantee { guarantor, amount, .. } => {
             append!(out, ",\"guarantor_account_id\":\"{guarantor}\",\"amount\":\"{amount}\"");
@@ -171,7 +172,7 @@ pub(crate) fn write_microfinance(out: &mut String, action: &Action) {
     }
 }
 
-fn write_terms(out: &mut String, terms: &TakingsTerms) {
+fn write_takings_loan_terms(out: &mut String, terms: &TakingsTerms) {
     let TakingsTerms {
         amount,
         fee,

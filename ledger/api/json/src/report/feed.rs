@@ -4,7 +4,7 @@
 //! `fen exec` accepts. `encoded` holds the complete command as bytes, in the encoding that the log stores and
 //! that gRPC accepts for loan commands.
 
-use crate::agreements::write_agreement;
+use crate::agreements::write_agreement_fields;
 use crate::loans::write_loan_command;
 use crate::reply::JsonResponse as _;
 use crate::write::{append, write_date};
@@ -18,7 +18,7 @@ use fen_ledger::Change;
 use std::fmt::Write as _;
 
 /// Appends one line with a change and the feed position after it.
-pub fn write_change_line(out: &mut String, position: &str, change: &Change) {
+pub fn write_change_feed_line(out: &mut String, position: &str, change: &Change) {
     let (kind, field) = match change {
         Change::Opened(_) => ("opened", "account"),
         Change::Transfer(_) => ("transfer", "transfer"),
@@ -34,14 +34,14 @@ pub fn write_change_line(out: &mut String, position: &str, change: &Change) {
         Change::Transfer(record) | Change::Expired(record) | Change::Burned(record) => {
             record.append_json(out);
         }
-        Change::Applied(non_money) => write_non_money(out, non_money),
+        Change::Applied(non_money) => write_non_monetary_record(out, non_money),
     }
     out.push_str("}\n");
 }
 
 /// Writes an applied command as an object: its timestamp, its fields under the names that `fen exec` accepts,
 /// and the complete command in `encoded`.
-pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
+pub fn write_non_monetary_record(out: &mut String, non_money: &NonMoneyRecord) {
     append!(
         out,
         "{{\"timestamp\":{},\"ledger\":{},\"code\":{}",
@@ -78,7 +78,7 @@ pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
         }
         Ok(Applied::Agreements(AgreementCommand::Orders(orders))) => {
             for order in &orders {
-                write_agreement(out, order, non_money.day);
+                write_agreement_fields(out, order, non_money.day);
             }
         }
         Ok(Applied::File(order)) => write_payment_file_command(out, &order),
@@ -143,7 +143,7 @@ fn write_payment_file_command(out: &mut String, order: &BatchOrder) {
 }
 
 /// Appends one line with an inclusive range of unreadable records and the feed position after it.
-pub fn write_gap_line(out: &mut String, position: &str, records: (u64, u64), reason: &str) {
+pub fn write_feed_gap_line(out: &mut String, position: &str, records: (u64, u64), reason: &str) {
     out.push_str("{\"position\":");
     write_json_string(out, position);
     write!(out, ",\"gap\":{{\"records\":\"{} to {}\",\"reason\":", records.0, records.1)

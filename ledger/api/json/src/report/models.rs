@@ -162,7 +162,7 @@ pub fn merge_shard_reports(parts: impl IntoIterator<Item = ModelReport>) -> Vec<
 }
 
 /// The minimum sample size for drift. Smaller samples differ by chance alone.
-const DRIFT_CASES_MIN: u64 = 100;
+const DRIFT_SAMPLE_SIZE_MIN: u64 = 100;
 
 /// Returns the population stability index of the last month against all earlier months. Adds 0.5 to the count
 /// of every band, so that empty bands can be compared.
@@ -178,7 +178,7 @@ fn population_stability_index(months: &[MonthReport]) -> Option<String> {
         bands.entry(*band).or_default()[sample] += count;
     }
     let sums = [0, 1].map(|side: usize| bands.values().map(|counts| counts[side]).sum::<u64>());
-    if sums.iter().any(|sum| *sum < DRIFT_CASES_MIN) {
+    if sums.iter().any(|sum| *sum < DRIFT_SAMPLE_SIZE_MIN) {
         return None;
     }
     let float = |count: u64| u32::try_from(count).map_or(f64::from(u32::MAX), f64::from);

@@ -35,9 +35,9 @@ responses! {
         non_performing_parts_per_million: Option<u64> = non_performing_ppm(product),
         non_accrual: SliceResponse,
         classes: BTreeMap<String, SliceResponse> =
-            slices_by_name(Class::ALL.iter().map(|class| class.name()), &product.classes),
+            loan_totals_by_name(Class::ALL.iter().map(|class| class.name()), &product.classes),
         stages: BTreeMap<String, SliceResponse> =
-            slices_by_name(["1", "2", "3"].into_iter(), &product.stages),
+            loan_totals_by_name(["1", "2", "3"].into_iter(), &product.stages),
         ageing: Vec<AgeingResponse> = ageing_responses(&product.ageing),
         vintages: Vec<VintageResponse> = product.vintages.iter().map(vintage_response).collect(),
         funders: Vec<FunderResponse>,
@@ -77,7 +77,7 @@ responses! {
     }
 }
 
-fn slices_by_name<'a>(
+fn loan_totals_by_name<'a>(
     names: impl Iterator<Item = &'a str>,
     slices: &[Slice],
 ) -> BTreeMap<String, SliceResponse> {
@@ -104,11 +104,11 @@ fn non_performing_ppm(product: &ProductPortfolio) -> Option<u64> {
 
 /// Formats the portfolio as one JSON object.
 pub fn format_portfolio(portfolio: &Portfolio) -> String {
-    portfolio_with_models(portfolio, &[])
+    format_portfolio_with_models(portfolio, &[])
 }
 
 /// Formats the portfolio together with the credit models that decided its loans.
-pub fn portfolio_with_models(portfolio: &Portfolio, models: &[ModelReport]) -> String {
+pub fn format_portfolio_with_models(portfolio: &Portfolio, models: &[ModelReport]) -> String {
     to_json(&PortfolioResponse {
         models: models.to_vec(),
         as_of: portfolio.as_of.and_then(Date::from_business_date),

@@ -14,7 +14,7 @@ use crate::collections::{
     VintageCurves, WorkList, WorkListQuery,
 };
 use crate::decisions::DecisionResponse;
-use crate::line::{JsonField, field_values, only_field_value, parse_lookup_ids};
+use crate::line::{JsonField, field_values, parse_lookup_ids, sole_operation_field};
 use crate::loan_queries::{
     LoanPreviewResponse, LoanQuoteResponse, PayoffQuoteRequest, ReschedulePreviewRequest,
 };
@@ -33,10 +33,10 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 /// The maximum number of entries that a list takes from each shard.
-const LIST_ENTRIES_MAX: usize = 100;
+const LIST_ENTRIES_PER_SHARD_MAX: usize = 100;
 
 /// The results of each shard, as JSON documents.
-type ShardDocuments = Vec<Vec<Option<String>>>;
+type ShardJsonResults = Vec<Vec<Option<String>>>;
 
 /// The subject of a report. It determines who may request the report and how the audit stream names the
 /// requested resource.
@@ -219,7 +219,7 @@ macro_rules! reports {
             ///
             /// # Errors
             /// Returns an error if a shard's result cannot be parsed.
-            pub fn merge_shard_results(&self, parts: ShardDocuments) -> serde_json::Result<Vec<Option<RawJson>>> {
+            pub fn merge_shard_results(&self, parts: ShardJsonResults) -> serde_json::Result<Vec<Option<RawJson>>> {
                 let merged = match self {
                     $(Self::$name { .. } => ($merge.merge)(parts),)*
                 };
@@ -261,7 +261,7 @@ reports! {
 
     /// The loans and credit lines of an account, in order of creation.
     "get_account_loans" "/v1/accounts/{id}/loans" Loan
-    AccountLoans(account: AccountId) -> LoanSummary, HOME_SHARD_ONLY, |book| {
+    AccountLoans(account: AccountId) -> LoanSummary, MERGE_HOME_SHARD_ONLY, |book| {
         lookup_each(&book.loans().of_account(*account, book.accounts()), |id| {
             book.loans().view(*id, book.accounts())
         })
@@ -275,7 +275,7 @@ reports! {
 
     /// The takings loans of an account, oldest first.
     "get_account_takings_loans" "/v1/accounts/{id}/takings-loans" Loan
-    AccountTakingsLoans(account: AccountId) -> TakingsLoanResponse, HOME_SHARD_ONLY, |book| {
+    AccountTakingsLoans(account: AccountId) -> TakingsLoanResponse, MERGE_HOME_SHARD_ONLY, |book| {
         convert_to_results(&book.takings_loans_of(*account))
     };
 
@@ -287,7 +287,7 @@ reports! {
 
     /// The guarantees that an account has given, its collateral and its group.
     "get_account_security" "/v1/accounts/{id}/security" Account
-    AccountSecurity(account: AccountId) -> AccountSecurityResponse, HOME_SHARD_ONLY, |book| {
+    AccountSecurity(account: AccountId) -> AccountSecurityResponse, MERGE_HOME_SHARD_ONLY, |book| {
         convert_to_results(book.account_security(*account).as_slice())
     };
 
@@ -311,7 +311,7 @@ reports! {
     /// most 100 per shard.
     "lookup_loans_to_watch" "/v1/loans-to-watch" Loan
     LoansToWatch(no_parameters: ()) -> LoanSummary, MERGE_BY_CONCATENATION, |book| {
-        lookup_each(&book.loans().watch_list(book.accounts(), LIST_ENTRIES_MAX), |id| {
+        lookup_each(&book.loans().watch_list(book.accounts(), LIST_ENTRIES_PER_SHARD_MAX), |id| {
             book.loans().view(*id, book.accounts())
         })
     };
@@ -320,7 +320,7 @@ reports! {
     /// per shard.
     "lookup_referred" "/v1/referred-decisions" Decision
     ReferredDecisions(no_parameters: ()) -> DecisionResponse, MERGE_BY_CONCATENATION, |book| {
-        lookup_each(&book.decisions().referred(LIST_ENTRIES_MAX), |id| book.decisions().get(*id))
+        lookup_each(&book.decisions().referred(LIST_ENTRIES_PER_SHARD_MAX), |id| book.decisions().get(*id))
     };
 
     /// Receivables with the amount owed and their current and former holders.
@@ -351,15 +351,15 @@ reports! {
 
     /// Portfolio at risk, collection rate, disbursements and write-offs, now or at past month-ends.
     "get_portfolio_quality" "/v1/portfolio/quality" Portfolio
-    Quality(query: PortfolioQuery) -> PortfolioQuality, SUM_QUALITY, |book| vec![Some(PortfolioQuality::from_book(book, query))];
+    Quality(query: PortfolioQuery) -> PortfolioQuality, MERGE_PORTFOLIO_QUALITY, |book| vec![Some(PortfolioQuality::from_book(book, query))];
 
     /// How loans moved between buckets of days past due within a month.
     "get_roll_rates" "/v1/portfolio/roll-rates" Portfolio
-    Rolls(query: PortfolioQuery) -> RollRates, SUM_ROLL_RATES, |book| vec![Some(RollRates::of(book, query))];
+    Rolls(query: PortfolioQuery) -> RollRates, MERGE_ROLL_RATES, |book| vec![Some(RollRates::of(book, query))];
 
     /// Arrears and write-offs of the loans first drawn in each month, by months on book.
     "get_vintage_curves" "/v1/portfolio/vintages" Portfolio
-    Vintages(query: PortfolioQuery) -> VintageCurves, SUM_VINTAGES, |book| vec![Some(VintageCurves::of(book, query))];
+    Vintages(query: PortfolioQuery) -> VintageCurves, MERGE_VINTAGE_CURVES, |book| vec![Some(VintageCurves::of(book, query))];
 }
 
 impl Report {
@@ -416,7 +416,7 @@ fn convert_to_results<V, T: for<'v> From<&'v V>>(values: &[V]) -> Vec<Option<T>>
 
 /// A strategy for merging the results of several shards.
 struct MergeStrategy {
-    merge: fn(ShardDocuments) -> serde_json::Result<Vec<Option<String>>>,
+    merge: fn(ShardJsonResults) -> serde_json::Result<Vec<Option<String>>>,
     /// Whether only the home shard of the requested account has results.
     is_home_shard_only: bool,
 }
@@ -427,11 +427,11 @@ const MERGE_BY_ID: MergeStrategy = MergeStrategy { merge: merge_by_id, is_home_s
 const MERGE_BY_CONCATENATION: MergeStrategy =
     MergeStrategy { merge: concatenate_found_results, is_home_shard_only: false };
 /// Uses only the results of the account's home shard.
-const HOME_SHARD_ONLY: MergeStrategy =
+const MERGE_HOME_SHARD_ONLY: MergeStrategy =
     MergeStrategy { merge: concatenate_found_results, is_home_shard_only: true };
 /// Merges by model, because a model's decisions are stored on its customers' shards.
 const MERGE_BY_DECISION_MODEL: MergeStrategy =
-    MergeStrategy { merge: merge_by_model, is_home_shard_only: false };
+    MergeStrategy { merge: merge_credit_model_reports, is_home_shard_only: false };
 /// Takes the newest version of each product. Every shard has all products, except for a version that is still
 /// propagating.
 const MERGE_KEEPING_NEWEST_VERSION: MergeStrategy =
@@ -442,22 +442,22 @@ const MERGE_BY_CURSOR: MergeStrategy = MergeStrategy {
     is_home_shard_only: false,
 };
 /// Sums the matching portfolio quality rows of all shards.
-const SUM_QUALITY: MergeStrategy = MergeStrategy {
+const MERGE_PORTFOLIO_QUALITY: MergeStrategy = MergeStrategy {
     merge: |parts| merge_single_results(parts, PortfolioQuality::merge),
     is_home_shard_only: false,
 };
 /// Sums the matching roll rate rows of all shards.
-const SUM_ROLL_RATES: MergeStrategy =
+const MERGE_ROLL_RATES: MergeStrategy =
     MergeStrategy { merge: |parts| merge_single_results(parts, RollRates::merge), is_home_shard_only: false };
 /// Sums the matching vintage points of all shards.
-const SUM_VINTAGES: MergeStrategy = MergeStrategy {
+const MERGE_VINTAGE_CURVES: MergeStrategy = MergeStrategy {
     merge: |parts| merge_single_results(parts, VintageCurves::merge),
     is_home_shard_only: false,
 };
 
 /// Merges the single results of all shards into one.
 fn merge_single_results<T: Serialize + for<'de> Deserialize<'de>>(
-    parts: ShardDocuments,
+    parts: ShardJsonResults,
     merge: fn(T, T) -> T,
 ) -> serde_json::Result<Vec<Option<String>>> {
     let parts = parts.into_iter().flatten().flatten().map(|json| serde_json::from_str::<T>(&json));
@@ -466,7 +466,7 @@ fn merge_single_results<T: Serialize + for<'de> Deserialize<'de>>(
 }
 
 #[allow(clippy::unnecessary_wraps, reason = "shares a signature with merge functions that parse their input")]
-fn merge_by_id(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
+fn merge_by_id(parts: ShardJsonResults) -> serde_json::Result<Vec<Option<String>>> {
     let mut parts = parts.into_iter();
     let mut merged = parts.next().unwrap_or_default();
     for part in parts {
@@ -478,7 +478,7 @@ fn merge_by_id(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>>
 }
 
 #[allow(clippy::unnecessary_wraps, reason = "shares a signature with merge functions that parse their input")]
-fn concatenate_found_results(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
+fn concatenate_found_results(parts: ShardJsonResults) -> serde_json::Result<Vec<Option<String>>> {
     Ok(parts.into_iter().flatten().flatten().map(Some).collect())
 }
 
@@ -486,7 +486,7 @@ fn concatenate_found_results(parts: ShardDocuments) -> serde_json::Result<Vec<Op
     clippy::needless_pass_by_value,
     reason = "shares a signature with merge functions that consume their input"
 )]
-fn merge_by_model(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
+fn merge_credit_model_reports(parts: ShardJsonResults) -> serde_json::Result<Vec<Option<String>>> {
     let parts = parts.iter().flatten().flatten().map(|json| serde_json::from_str::<ModelReport>(json));
     models::merge_shard_reports(parts.collect::<Result<Vec<_>, _>>()?)
         .iter()
@@ -494,7 +494,7 @@ fn merge_by_model(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String
         .collect()
 }
 
-fn keep_newest_versions(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
+fn keep_newest_versions(parts: ShardJsonResults) -> serde_json::Result<Vec<Option<String>>> {
     let mut newest: BTreeMap<u128, (u32, String)> = BTreeMap::new();
     for json in parts.into_iter().flatten().flatten() {
         let product: DepositProductResponse = serde_json::from_str(&json)?;
@@ -543,7 +543,7 @@ impl ReportRequest for AccountId {
     const PARAMETERS: ReportParameters = ReportParameters::Account;
 
     fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
-        id(only_field_value(fields, "account_id")?, &FieldPath::Root.field("account_id")).map(Self::new)
+        id(sole_operation_field(fields, "account_id")?, &FieldPath::Root.field("account_id")).map(Self::new)
     }
 
     fn to_json_fields(&self) -> String {

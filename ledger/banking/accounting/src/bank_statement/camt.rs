@@ -5,8 +5,8 @@
 //! balance timed at midnight belongs to the day that just ended, unless the bank writes all plain dates as
 //! midnight.
 
-use super::error::{BankStatementError, ContentError};
-use super::{BankEntry, BankStatement, NotBooked, parse_amount};
+use super::error::{BankStatementError, StatementContentError};
+use super::{BankStatement, BankStatementEntry, UnbookedReason, parse_amount};
 use fen_payments::iso::xml::{XmlReader, XmlToken};
 use fen_terms::{Currency, Day};
 
@@ -52,7 +52,7 @@ impl CamtDateTime {
 
 /// A partially parsed entry or balance.
 #[derive(Default)]
-struct PartialItem {
+struct PartialEntryOrBalance {
     amount: Option<i128>,
     is_debit: bool,
     on: Option<CamtDateTime>,
@@ -63,16 +63,16 @@ struct PartialItem {
     references: Vec<String>,
     text: Vec<String>,
     /// The individual payments of an entry.
-    parts: Vec<BankEntry>,
+    parts: Vec<BankStatementEntry>,
 }
 
-impl PartialItem {
+impl PartialEntryOrBalance {
     fn signed_amount(&self) -> Option<i128> {
         self.amount.map(|amount| if self.is_debit { -amount } else { amount })
     }
 
     /// Returns the individual payments of a batch entry.
-    fn take_parts(&mut self, amount: i128) -> Vec<BankEntry> {
+    fn take_batch_payments(&mut self, amount: i128) -> Vec<BankStatementEntry> {
         let parts = std::mem::take(&mut self.parts);
         let sum = parts.iter().try_fold(0_i128, |sum, part| sum.checked_add(part.amount));
         if parts.len() < 2 || sum != Some(amount) { Vec::new() } else { parts }
@@ -83,7 +83,7 @@ impl PartialItem {
 #[derive(Default)]
 struct CamtStatement {
     statement: BankStatement,
-    entries: Vec<(Option<CamtDateTime>, Option<NotBooked>, BankEntry)>,
+    entries: Vec<(Option<CamtDateTime>, Option<UnbookedReason>, BankStatementEntry)>,
     opening: Option<(Option<CamtDateTime>, i128)>,
     closing: Option<(Option<CamtDateTime>, i128)>,
     /// Creation time, and the end of the reporting period.
@@ -114,7 +114,7 @@ impl CamtStatement {
         Some(closing.day)
     }
 
-    fn finish(self) -> Result<BankStatement, ContentError> {
+    fn finish(self) -> Result<BankStatement, StatementContentError> {
         let utc_offset = self
             .closing
             .and_then(|(on, _)| on?.offset)
@@ -129,11 +129,11 @@ impl CamtStatement {
             entry.booked_on = on
                 .map(|on| on.day_at_utc_offset(utc_offset))
                 .or(last)
-                .ok_or(ContentError::EntryWithoutDate)?;
+                .ok_or(StatementContentError::EntryWithoutDate)?;
             for part in &mut entry.parts {
                 part.booked_on = entry.booked_on;
             }
-            match if self.is_interim { Some(NotBooked::Interim) } else { reason } {
+            match if self.is_interim { Some(UnbookedReason::Interim) } else { reason } {
                 Some(reason) => statement.skipped.push((reason, entry)),
                 None => statement.entries.push(entry),
             }
@@ -197,7 +197,7 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
     let mut xml = XmlReader::new(text.as_bytes());
     let mut path: Vec<String> = Vec::new();
     let mut statement: Option<CamtStatement> = None;
-    let (mut item, mut part) = (PartialItem::default(), PartialItem::default());
+    let (mut item, mut part) = (PartialEntryOrBalance::default(), PartialEntryOrBalance::default());
     let mut created_at = None;
     // The pagination of the entire message, from its group header.
     let (first, mut page, mut has_next_page) = (statements.len(), None, false);
@@ -221,8 +221,13 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
                         statement =
                             Some(CamtStatement { created_at, is_interim, ..CamtStatement::default() });
                     }
-                    "Bal" | "Ntry" => item = PartialItem::default(),
-                    "TxDtls" => part = PartialItem { is_debit: item.is_debit, ..PartialItem::default() },
+                    "Bal" | "Ntry" => item = PartialEntryOrBalance::default(),
+                    "TxDtls" => {
+                        part = PartialEntryOrBalance {
+                            is_debit: item.is_debit,
+                            ..PartialEntryOrBalance::default()
+                        }
+                    }
                     _ => {}
                 }
                 path.push(name);
@@ -267,10 +272,10 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
 /// Handles an element of one payment within an entry. Its references and text are also added to the entry.
 fn handle_payment_element(
     account_currency: Option<Currency>,
-    entry: &mut PartialItem,
-    part: &mut PartialItem,
+    entry: &mut PartialEntryOrBalance,
+    part: &mut PartialEntryOrBalance,
     (subpath, (text, currency)): (&[&str], (&str, Option<&str>)),
-) -> Result<(), ContentError> {
+) -> Result<(), StatementContentError> {
     match subpath {
         ["Amt"] | ["AmtDtls", "TxAmt", "Amt"] => {
             let currency = currency.and_then(Currency::from_code).or(account_currency);
@@ -289,7 +294,7 @@ fn handle_payment_element(
         }
         [] => {
             if let Some(amount) = part.signed_amount() {
-                entry.parts.push(BankEntry {
+                entry.parts.push(BankStatementEntry {
                     booked_on: Day::MIN,
                     amount,
                     references: std::mem::take(&mut part.references),
@@ -306,10 +311,10 @@ fn handle_payment_element(
 /// Handles a closing element, given its text and currency.
 fn handle_element(
     current: &mut CamtStatement,
-    item: &mut PartialItem,
+    item: &mut PartialEntryOrBalance,
     subpath: &[&str],
     (text, currency): (&str, Option<&str>),
-) -> Result<(), ContentError> {
+) -> Result<(), StatementContentError> {
     let statement = &mut current.statement;
     match subpath {
         ["CreDtTm"] => current.created_at = CamtDateTime::parse(text).or(current.created_at),
@@ -335,7 +340,7 @@ fn handle_element(
         }
         ["Ntry", "AddtlNtryInf"] => item.text.push(text.to_owned()),
         ["Bal"] => {
-            let balance = item.signed_amount().ok_or(ContentError::BalanceWithoutAmount)?;
+            let balance = item.signed_amount().ok_or(StatementContentError::BalanceWithoutAmount)?;
             match &item.code[..] {
                 "OPBD" | "PRCD" => current.opening = Some((item.on, balance)),
                 "CLBD" => {
@@ -346,11 +351,11 @@ fn handle_element(
             }
         }
         ["Ntry"] => {
-            let amount = item.signed_amount().ok_or(ContentError::EntryWithoutAmount)?;
-            let reason = (!item.code.is_empty() && item.code != "BOOK").then_some(NotBooked::Expected);
+            let amount = item.signed_amount().ok_or(StatementContentError::EntryWithoutAmount)?;
+            let reason = (!item.code.is_empty() && item.code != "BOOK").then_some(UnbookedReason::Expected);
             let (references, text) = (std::mem::take(&mut item.references), item.text.join(" "));
-            let parts = item.take_parts(amount);
-            let entry = BankEntry { booked_on: Day::MIN, amount, references, text, parts };
+            let parts = item.take_batch_payments(amount);
+            let entry = BankStatementEntry { booked_on: Day::MIN, amount, references, text, parts };
             current.entries.push((item.on, reason, entry));
         }
         _ => {}

@@ -30,7 +30,7 @@ pub enum BankStatementError {
         /// The byte offset of the element's end in its document.
         offset: u64,
         /// The cause.
-        error: ContentError,
+        error: StatementContentError,
     },
     /// A field of an MT940 message is invalid.
     #[error("line {line}: {error}")]
@@ -38,11 +38,11 @@ pub enum BankStatementError {
         /// The 1-based line on which the field starts.
         line: usize,
         /// The cause.
-        error: ContentError,
+        error: StatementContentError,
     },
     /// An MT940 message is invalid as a whole.
     #[error(transparent)]
-    SwiftMessage(ContentError),
+    SwiftMessage(StatementContentError),
     /// The file contains no statement.
     #[error("the file contains no statement")]
     NoStatement,
@@ -65,7 +65,7 @@ pub enum BankStatementError {
 
 /// An error in the content of a statement, without its position.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
-pub enum ContentError {
+pub enum StatementContentError {
     /// An amount is not a valid decimal in its currency.
     #[error("the amount '{text}' {error}")]
     InvalidAmount {

@@ -5,14 +5,14 @@
 //! starts a field only where that field is allowed. An entry with a missing or invalid booking date is booked
 //! on its value date.
 
-use super::error::{BankStatementError, ContentError};
-use super::{BankEntry, BankStatement, NotBooked, parse_amount};
+use super::error::{BankStatementError, StatementContentError};
+use super::{BankStatement, BankStatementEntry, UnbookedReason, parse_amount};
 use fen_terms::day::days_in_month;
 use fen_terms::{Currency, Day};
 
 /// Tags that may follow free text. Each contains a letter or is a number that cannot be the minutes of a
 /// time.
-const TAGS_AFTER_TEXT: [&str; 13] =
+const TAGS_ALLOWED_AFTER_NARRATIVE: [&str; 13] =
     ["61", "86", "60F", "60M", "62F", "62M", "64", "65", "90C", "90D", "NS", "940", "942"];
 
 /// Tags that precede a statement's first entry.
@@ -26,7 +26,7 @@ struct SwiftField<'t> {
 }
 
 /// Returns whether the text contains MT940 fields.
-pub(super) fn is_message(text: &str) -> bool {
+pub(super) fn looks_like_mt940(text: &str) -> bool {
     text.lines()
         .flat_map(|line| line.split('\r'))
         .any(|line| split_field_tag(strip_envelope(line)).is_some_and(|(tag, _)| tag == "20" || tag == "60F"))
@@ -40,7 +40,7 @@ fn strip_envelope(line: &str) -> &str {
 
 fn split_field_tag(line: &str) -> Option<(&str, &str)> {
     let (tag, value) = line.strip_prefix(':')?.split_once(':')?;
-    (TAGS_AFTER_TEXT.contains(&tag) || HEADER_TAGS.contains(&tag)).then_some((tag, value))
+    (TAGS_ALLOWED_AFTER_NARRATIVE.contains(&tag) || HEADER_TAGS.contains(&tag)).then_some((tag, value))
 }
 
 /// Splits the text into the fields of all its messages.
@@ -58,8 +58,9 @@ fn split_fields(text: &str) -> Vec<SwiftField<'_>> {
                 .and_then(|line| split_field_tag(line));
             next.is_some_and(|(tag, _)| HEADER_TAGS.contains(&tag) || tag.starts_with("60"))
         };
-        let found = split_field_tag(line)
-            .filter(|(tag, _)| !is_text || TAGS_AFTER_TEXT.contains(tag) || *tag == "20" && begins_message());
+        let found = split_field_tag(line).filter(|(tag, _)| {
+            !is_text || TAGS_ALLOWED_AFTER_NARRATIVE.contains(tag) || *tag == "20" && begins_message()
+        });
         if let Some((tag, value)) = found {
             open_tag = Some(tag);
             fields.push(SwiftField { line: index + 1, tag, value: value.trim_end().to_owned() });
@@ -74,13 +75,13 @@ fn split_fields(text: &str) -> Vec<SwiftField<'_>> {
 }
 
 /// An entry with an optional date, which defaults to the statement's.
-type DatedEntry = (Option<Day>, BankEntry);
+type EntryWithOptionalDate = (Option<Day>, BankStatementEntry);
 
 /// A partially parsed message.
 #[derive(Default)]
 struct SwiftMessage {
     statement: BankStatement,
-    entries: Vec<(bool, DatedEntry)>,
+    entries: Vec<(bool, EntryWithOptionalDate)>,
     /// Whether the message has a creation time or a floor limit, as interim reports do.
     has_interim_fields: bool,
 }
@@ -88,17 +89,17 @@ struct SwiftMessage {
 impl SwiftMessage {
     /// Builds the statement after the last field has been read. Returns `None` if the message contains no
     /// statement.
-    fn finish(self) -> Result<Option<BankStatement>, ContentError> {
+    fn finish(self) -> Result<Option<BankStatement>, StatementContentError> {
         let Self { mut statement, entries, has_interim_fields } = self;
         let is_interim = has_interim_fields && statement.opening.is_none() && statement.closing.is_none();
         let day = statement.closing.or(statement.opening).map(|(day, _)| day);
         let day = day.or(entries.iter().find_map(|(_, (day, _))| *day));
         for (is_booked, (entry_day, entry)) in entries {
-            let booked_on = entry_day.or(day).ok_or(ContentError::EntryWithoutDate)?;
-            let entry = BankEntry { booked_on, ..entry };
+            let booked_on = entry_day.or(day).ok_or(StatementContentError::EntryWithoutDate)?;
+            let entry = BankStatementEntry { booked_on, ..entry };
             match (is_interim, is_booked) {
-                (true, _) => statement.skipped.push((NotBooked::Interim, entry)),
-                (false, false) => statement.skipped.push((NotBooked::Expected, entry)),
+                (true, _) => statement.skipped.push((UnbookedReason::Interim, entry)),
+                (false, false) => statement.skipped.push((UnbookedReason::Expected, entry)),
                 (false, true) => statement.entries.push(entry),
             }
         }
@@ -110,7 +111,7 @@ impl SwiftMessage {
         Ok(has_content.then_some(statement))
     }
 
-    fn handle_field(&mut self, field: &SwiftField<'_>) -> Result<(), ContentError> {
+    fn handle_field(&mut self, field: &SwiftField<'_>) -> Result<(), StatementContentError> {
         let (statement, value) = (&mut self.statement, &field.value);
         match field.tag {
             "25" | "25P" => {
@@ -158,7 +159,7 @@ pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, BankStatementError>
         match (field.tag, &mut message) {
             ("940" | "942", _) => {}
             ("20", _) => statements.extend(finish(message.replace(SwiftMessage::default()))?),
-            (_, None) => return Err(field_error(ContentError::MissingStart)),
+            (_, None) => return Err(field_error(StatementContentError::MissingStart)),
             (_, Some(message)) => message.handle_field(&field).map_err(field_error)?,
         }
     }
@@ -182,7 +183,7 @@ fn clamped_date(year: i32, month: u32, day: u32) -> Option<Day> {
 }
 
 /// Parses a balance such as `C260302EUR1234,56`.
-fn parse_balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), ContentError> {
+fn parse_balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), StatementContentError> {
     let value = value.lines().next().unwrap_or_default().trim();
     let parse = || {
         let sign = match value.get(..1)? {
@@ -205,31 +206,37 @@ fn parse_balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), C
         ))
     };
     let (sign, currency, day, amount_text) =
-        parse().ok_or_else(|| ContentError::InvalidBalance(value.to_owned()))?;
+        parse().ok_or_else(|| StatementContentError::InvalidBalance(value.to_owned()))?;
     Ok((currency, day, sign * parse_amount(amount_text, currency)?))
 }
 
 /// Parses `2603020302DR1000,00NTRFREFERENCE//BANK'S REFERENCE` and a line of details. Also returns whether
 /// the entry is booked, and its date.
-fn parse_entry(value: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), ContentError> {
+fn parse_entry(
+    value: &str,
+    currency: Option<Currency>,
+) -> Result<(bool, EntryWithOptionalDate), StatementContentError> {
     let (first, details) = value.split_once('\n').unwrap_or((value, ""));
-    let parsed = entry_line(first, currency);
+    let parsed = parse_entry_line(first, currency);
     // Some programs wrap a full line at any position.
     let parsed = parsed.or_else(|error| {
         let (second, details) = details.split_once('\n').unwrap_or((details, ""));
-        entry_line(&format!("{first}{second}"), currency)
+        parse_entry_line(&format!("{first}{second}"), currency)
             .map(|(is_booked, (day, entry))| {
-                (is_booked, (day, BankEntry { text: details.replace('\n', " "), ..entry }))
+                (is_booked, (day, BankStatementEntry { text: details.replace('\n', " "), ..entry }))
             })
             .map_err(|_| error)
     })?;
     let (is_booked, (day, entry)) = parsed;
     let text = if entry.text.is_empty() { details.replace('\n', " ") } else { entry.text };
-    Ok((is_booked, (day, BankEntry { text, ..entry })))
+    Ok((is_booked, (day, BankStatementEntry { text, ..entry })))
 }
 
-fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), ContentError> {
-    let invalid = || ContentError::InvalidEntry(line.to_owned());
+fn parse_entry_line(
+    line: &str,
+    currency: Option<Currency>,
+) -> Result<(bool, EntryWithOptionalDate), StatementContentError> {
+    let invalid = || StatementContentError::InvalidEntry(line.to_owned());
     let value_date = line.get(..6).and_then(parse_swift_date);
     let rest = line.get(6..).ok_or_else(invalid)?;
     let booked = rest.get(..4).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()));
@@ -258,7 +265,7 @@ fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntr
         return Err(invalid());
     }
     let references = rest.get(4..).unwrap_or_default().split("//").filter_map(parse_reference);
-    let entry = BankEntry {
+    let entry = BankStatementEntry {
         booked_on: Day::MIN,
         amount: sign * parse_amount(amount_text, currency)?,
         references: references.collect(),

@@ -2,7 +2,7 @@
 
 use super::error::{ChartAccountError, ChartError};
 use super::{AccountKind, Chart, ChartAccount};
-use crate::balances::{BalanceSource, SourceBalance};
+use crate::balances::{ChartMappingKey, MappingKeyBalance};
 use crate::internal;
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::loan::codes::CONTROL_CODE;
@@ -11,22 +11,22 @@ use std::collections::BTreeMap;
 
 /// A balance source in the ledger that the chart does not map.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct UnmappedSource {
+pub struct UnmappedBalance {
     /// The unmapped source.
-    pub source: BalanceSource,
+    pub source: ChartMappingKey,
     /// Number of accounts affected.
     pub accounts: u64,
     /// Their total across all ledgers.
     pub sum: DebitsAndCredits,
 }
 
-impl UnmappedSource {
+impl UnmappedBalance {
     /// Describes the source.
     pub fn description(&self) -> String {
         match self.source {
-            BalanceSource::Code(code) => format!("code {code}"),
-            BalanceSource::Loans { role, product: None } => format!("role {}", role.name()),
-            BalanceSource::Loans { role, product: Some(product) } => {
+            ChartMappingKey::Code(code) => format!("code {code}"),
+            ChartMappingKey::Loans { role, product: None } => format!("role {}", role.name()),
+            ChartMappingKey::Loans { role, product: Some(product) } => {
                 format!("role {} of product {product}", role.name())
             }
         }
@@ -35,20 +35,20 @@ impl UnmappedSource {
     /// Guesses the account kind.
     fn guess_account_kind(&self) -> AccountKind {
         match self.source {
-            BalanceSource::Loans { role, .. } => AccountKind::for_role(role),
-            BalanceSource::Code(internal::REVALUATION_ACCOUNT_CODE | internal::MARGIN_ACCOUNT_CODE) => {
+            ChartMappingKey::Loans { role, .. } => AccountKind::for_role(role),
+            ChartMappingKey::Code(internal::REVALUATION_ACCOUNT_CODE | internal::MARGIN_ACCOUNT_CODE) => {
                 AccountKind::Income
             }
-            BalanceSource::Code(_) if self.sum.net_balance().0 == PostingSide::Debit => AccountKind::Asset,
-            BalanceSource::Code(_) => AccountKind::Liability,
+            ChartMappingKey::Code(_) if self.sum.net_balance().0 == PostingSide::Debit => AccountKind::Asset,
+            ChartMappingKey::Code(_) => AccountKind::Liability,
         }
     }
 
     /// Returns a TOML snippet that would map the source.
     pub fn suggested_toml(&self) -> String {
         let key = match self.source {
-            BalanceSource::Code(code) => format!("codes = [{code}]"),
-            BalanceSource::Loans { role, .. } => format!("roles = [\"{}\"]", role.name()),
+            ChartMappingKey::Code(code) => format!("codes = [{code}]"),
+            ChartMappingKey::Loans { role, .. } => format!("roles = [\"{}\"]", role.name()),
         };
         format!(
             "[[account]]\nnumber = \"...\"\nname = \"...\"\nkind = \"{}\"\n{key}",
@@ -59,11 +59,11 @@ impl UnmappedSource {
 
 impl Chart {
     /// Returns the ledger balances that the chart does not map, grouped by source.
-    pub fn unmapped_sources(&self, balances: &[SourceBalance]) -> Vec<UnmappedSource> {
-        let mut missing: BTreeMap<BalanceSource, UnmappedSource> = BTreeMap::new();
+    pub fn unmapped_balances(&self, balances: &[MappingKeyBalance]) -> Vec<UnmappedBalance> {
+        let mut missing: BTreeMap<ChartMappingKey, UnmappedBalance> = BTreeMap::new();
         for balances in balances.iter().filter(|balances| self.index_of(balances.source).is_none()) {
             let empty =
-                UnmappedSource { source: balances.source, accounts: 0, sum: DebitsAndCredits::default() };
+                UnmappedBalance { source: balances.source, accounts: 0, sum: DebitsAndCredits::default() };
             let missing = missing.entry(balances.source).or_insert(empty);
             missing.accounts += balances.accounts;
             missing.sum.add_totals(&balances.sum);
@@ -73,11 +73,12 @@ impl Chart {
 
     /// Returns the chart's codes that no ledger account uses, which is either harmless or a typo. Omits the
     /// general ledger's internal codes.
-    pub fn unused_codes(&self, balances: &[SourceBalance]) -> Vec<u16> {
+    pub fn unused_codes(&self, balances: &[MappingKeyBalance]) -> Vec<u16> {
         let is_used =
-            |code: &u16| balances.iter().any(|balances| balances.source == BalanceSource::Code(*code));
+            |code: &u16| balances.iter().any(|balances| balances.source == ChartMappingKey::Code(*code));
         let is_internal = |code: &u16| {
-            (CONTROL_CODE..=internal::MARGIN_ACCOUNT_CODE).contains(code) || *code == self.retained_code()
+            (CONTROL_CODE..=internal::MARGIN_ACCOUNT_CODE).contains(code)
+                || *code == self.retained_earnings_code()
         };
         self.codes.keys().filter(|code| !is_used(code) && !is_internal(code)).copied().collect()
     }
@@ -121,14 +122,15 @@ impl Chart {
             }
             errors.extend(account_inconsistencies(account).map(|error| error.at_line(*line)));
         }
-        errors.extend(self.check_setting("retained_earnings", &self.retained_earnings, true));
+        errors.extend(self.check_account_setting("retained_earnings", &self.retained_earnings, true));
         let between = self.between_branches.as_ref();
-        errors.extend(between.and_then(|number| self.check_setting("between_branches", number, false)));
+        errors
+            .extend(between.and_then(|number| self.check_account_setting("between_branches", number, false)));
         errors
     }
 
     /// Validates an account number in the chart's top-level settings.
-    fn check_setting(
+    fn check_account_setting(
         &self,
         key: &'static str,
         number: &str,

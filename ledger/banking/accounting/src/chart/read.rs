@@ -14,14 +14,14 @@ use toml::Spanned;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct File {
+struct RawChart {
     name: String,
     currency: String,
     retained_earnings: String,
     between_branches: Option<String>,
     #[serde(default = "january")]
     year_begins: u32,
-    account: Vec<RawAccount>,
+    account: Vec<RawChartAccount>,
 }
 
 fn january() -> u32 {
@@ -30,7 +30,7 @@ fn january() -> u32 {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct RawAccount {
+struct RawChartAccount {
     number: Spanned<String>,
     name: String,
     kind: AccountKind,
@@ -78,7 +78,7 @@ impl Chart {
     /// # Errors
     /// Returns all errors in the file, each with its line number and a remedy.
     pub fn parse(text: &str) -> Result<Self, Vec<ChartError>> {
-        let file: File = from_toml(text).map_err(|error| vec![error.into()])?;
+        let file: RawChart = from_toml(text).map_err(|error| vec![error.into()])?;
         let (mut accounts, mut errors) = (Vec::new(), Vec::new());
         for raw in file.account {
             let before = text.get(..raw.number.span().start).unwrap_or_default();
@@ -107,7 +107,7 @@ impl Chart {
                 line,
             });
         }
-        let File { name, currency, retained_earnings, between_branches, year_begins, .. } = file;
+        let RawChart { name, currency, retained_earnings, between_branches, year_begins, .. } = file;
         let header = ChartHeader { name, currency, retained_earnings, between_branches, year_begins };
         Self::build(header, accounts, errors)
     }
@@ -120,7 +120,7 @@ impl Chart {
     /// Same as [`Chart::parse`].
     pub fn parse_csv(name: &str, bytes: &[u8]) -> Result<Self, Vec<ChartError>> {
         let columns = CSV_COLUMNS.map(str::to_owned).to_vec();
-        let encoding = TextEncoding::of_legacy_file(bytes);
+        let encoding = TextEncoding::guess_legacy_encoding(bytes);
         let form = TableConfig { encoding, columns, allow_short_rows: true, ..TableConfig::default() };
         let mut table = TableReader::open(bytes, &form).map_err(|error| vec![error.into()])?;
         let mut positions = [None; CSV_COLUMNS.len()];
@@ -181,7 +181,7 @@ impl Chart {
         }
         errors.append(&mut chart.build_index());
         errors.append(&mut chart.inconsistencies());
-        errors.append(&mut chart.map_overdrawn());
+        errors.append(&mut chart.assign_overdrawn_accounts());
         if errors.is_empty() { Ok(chart) } else { Err(errors) }
     }
 }

@@ -19,7 +19,7 @@ pub(super) struct UnpairedLegs {
 
 impl UnpairedLegs {
     /// Adds a posting, and returns the posting that is ready for the journal, if any.
-    pub(super) fn pair_posting(&mut self, record: Transfer) -> Option<Transfer> {
+    pub(super) fn pair_cross_shard_leg(&mut self, record: Transfer) -> Option<Transfer> {
         let is_post = record.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
             && !record.flags.intersects(TransferFlags::CROSS_SHARD);
         let key = if is_clearing(record.credit_account_id) {
@@ -44,7 +44,7 @@ impl UnpairedLegs {
     }
 
     /// Returns the postings whose other side belongs to another day.
-    pub(super) fn into_rest(self) -> Vec<Transfer> {
+    pub(super) fn into_unpaired_legs(self) -> Vec<Transfer> {
         self.legs.into_values().collect()
     }
 }
@@ -56,7 +56,7 @@ mod tests {
     use fen_book::{Amount, LedgerCode};
 
     #[test]
-    fn two_records_become_one_and_a_single_one_stays() {
+    fn paired_legs_are_merged_and_an_unpaired_leg_is_kept() {
         let clearing = clearing_account(1, 2, LedgerCode::new(156)).unwrap_or(AccountId::ZERO);
         let (payer, payee) = (AccountId::new(1), AccountId::new(2));
         let payment = |id| Transfer {
@@ -77,10 +77,10 @@ mod tests {
             Transfer { debit_account_id: clearing, ..post(step_id(reservation, Step::Leg)) },
         ];
         let mut legs = UnpairedLegs::default();
-        let paired = records.into_iter().filter_map(|record| legs.pair_posting(record));
+        let paired = records.into_iter().filter_map(|record| legs.pair_cross_shard_leg(record));
         let sides: Vec<_> =
             paired.map(|record| (record.debit_account_id, record.credit_account_id)).collect();
         assert_eq!(sides, [(payer, payee); 2]);
-        assert_eq!(legs.into_rest(), [records[2]]);
+        assert_eq!(legs.into_unpaired_legs(), [records[2]]);
     }
 }

@@ -1,7 +1,7 @@
 //! Runs generated loan events on an embedded ledger, and records the money that they move from its journal.
 
-use super::scenario::{LoanHarness, Operation, Setup};
-use super::steps::{Kind, Rng, Step, random_rate};
+use super::scenario::{LoanHarness, LoanSetup, Operation};
+use super::steps::{LoanStepKind, Rng, Step, random_rate};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::pricing::Repricing;
@@ -67,7 +67,7 @@ pub(super) struct TestBank {
 }
 
 impl TestBank {
-    pub(super) fn with_disbursed_loan(setup: &Setup, kept: i128) -> Self {
+    pub(super) fn with_disbursed_loan(setup: &LoanSetup, kept: i128) -> Self {
         let mut bank = Self {
             ledger: Ledger::in_memory(Timestamp::new(1_700_000_000_000_000_000)),
             scenario: LoanHarness::new(setup, Behaviour::NEWEST),
@@ -144,11 +144,11 @@ impl TestBank {
     }
 
     /// Returns the number of days that a step closes, or `None` if it is not a day-end.
-    pub(super) fn days_closed_by(&self, step: &Step) -> Option<i64> {
-        if let Kind::Wait(days) = step.kind {
+    pub(super) fn days_closed_by_step(&self, step: &Step) -> Option<i64> {
+        if let LoanStepKind::Wait(days) = step.kind {
             return Some(days);
         }
-        (step.kind == Kind::WaitUntilDue).then(|| {
+        (step.kind == LoanStepKind::WaitUntilDue).then(|| {
             let days = |row: &Row| self.today().days_until(row.due_on);
             self.loan_view().rows.iter().map(days).find(|days| *days > 0).unwrap_or(1).min(100).into()
         })
@@ -162,9 +162,9 @@ impl TestBank {
     /// Runs a step. Returns `false` if it does not apply to the loan's state, so that no command was sent.
     pub(super) fn run_step(&mut self, step: &Step) -> bool {
         let commands = self.log.len();
-        if let Some(days) = self.days_closed_by(step) {
+        if let Some(days) = self.days_closed_by_step(step) {
             self.wait(days);
-        } else if step.kind == Kind::Reprice {
+        } else if step.kind == LoanStepKind::Reprice {
             self.announce_random_rate(&mut Rng(step.seed));
         } else if let Some(operation) = step.operation(&self.scenario, &self.loan_view()) {
             self.set_balance(AMPLE_BALANCE);
@@ -182,7 +182,7 @@ impl TestBank {
         let view = self.loan_view();
         let rate = Rate { percent: Percent::parse(random_rate(rng, &view)).unwrap(), ..view.rate };
         let from = self.today().plus_days(rng.between(0, 20)).unwrap();
-        self.scenario.announce(Repricing { rate, from });
+        self.scenario.announce_rate_change(Repricing { rate, from });
         let product = self.scenario.book.loans().product(self.product().id).unwrap().clone();
         let status = self.connection().put_product(product).unwrap().status;
         self.log.push(format!("reprice {} from {from}: {status:?}", rate.percent));
@@ -195,7 +195,7 @@ impl TestBank {
     }
 
     /// Pays an amount of a written-off loan today. Returns whether the ledger accepted it.
-    pub(super) fn pay_recovery(&mut self, amount: i128) -> bool {
+    pub(super) fn repay_written_off_loan(&mut self, amount: i128) -> bool {
         let on = self.scenario.today;
         self.submit(&Operation { op: "recover", amount: Some(amount), on, options: Vec::new() }, Some(on))
     }
@@ -220,11 +220,11 @@ impl TestBank {
     }
 
     /// Closes a number of business days, and repays each amount on its due date, including today's and the last day's.
-    pub(super) fn wait_and_pay(&mut self, days: i64) {
+    pub(super) fn close_days_paying_on_time(&mut self, days: i64) {
         let end = self.today().plus_days(days).unwrap();
         loop {
             let (view, on) = (self.loan_view(), self.today());
-            if let Some(repayment) = Step::of(Kind::RepayDue, 0).operation(&self.scenario, &view) {
+            if let Some(repayment) = Step::of(LoanStepKind::RepayDue, 0).operation(&self.scenario, &view) {
                 assert!(self.submit(&repayment, Some(on)), "{:#?}", self.log);
             }
             if on == end {

@@ -28,12 +28,12 @@ pub(super) fn parse_minor_units(text: &str) -> i128 {
 }
 
 /// Returns the value of the fact whose label starts with `label`, if there is one.
-pub(super) fn find_fact<'a>(document: &'a CustomerDocument, label: &str) -> Option<&'a str> {
+pub(super) fn find_summary_field<'a>(document: &'a CustomerDocument, label: &str) -> Option<&'a str> {
     document.facts.iter().find(|(name, _)| name.starts_with(label)).map(|(_, value)| value.as_str())
 }
 
-pub(super) fn expect_fact<'a>(document: &'a CustomerDocument, label: &str) -> &'a str {
-    find_fact(document, label).unwrap_or_else(|| panic!("no {label} in {document:?}"))
+pub(super) fn expect_summary_field<'a>(document: &'a CustomerDocument, label: &str) -> &'a str {
+    find_summary_field(document, label).unwrap_or_else(|| panic!("no {label} in {document:?}"))
 }
 
 /// Returns the amounts in a column. A column that is left out has only zeros.
@@ -148,7 +148,7 @@ impl DocumentChecker {
         paid_out.push(0);
         balances.push(closing);
         let summary = ["Opening", "Paid in", "Paid out", "Closing"]
-            .map(|label| parse_minor_units(expect_fact(&statement, label)));
+            .map(|label| parse_minor_units(expect_summary_field(&statement, label)));
         assert_eq!(
             summary,
             [opening, paid_in.iter().sum(), paid_out.iter().sum(), closing],
@@ -174,12 +174,12 @@ impl DocumentChecker {
             .build_receipt(movement.id)
             .unwrap_or_else(|error| panic!("{error}: {log:#?}"));
         assert_eq!(
-            parse_minor_units(expect_fact(&receipt, "Amount")),
+            parse_minor_units(expect_summary_field(&receipt, "Amount")),
             movement.amount.abs(),
             "receipt {id}: {log:#?}"
         );
         assert_eq!(
-            parse_english_amount(expect_fact(&receipt, "In words")),
+            parse_english_amount(expect_summary_field(&receipt, "In words")),
             movement.amount.abs(),
             "{receipt:?}"
         );
@@ -187,7 +187,7 @@ impl DocumentChecker {
         assert_eq!(receipt.title.contains("reversed"), is_reversed, "receipt {id}: {log:#?}");
         if let Some(on) = movement.on {
             assert_eq!(
-                expect_fact(&receipt, "Date"),
+                expect_summary_field(&receipt, "Date"),
                 format_day(Language::English, on),
                 "receipt {id}: {log:#?}"
             );
@@ -204,9 +204,13 @@ impl DocumentChecker {
 
     fn check_schedule(&mut self, bank: &TestBank, view: &LoanView, schedule: &CustomerDocument) {
         let (log, lent) = (&bank.log, bank.draws.values().sum::<i128>());
-        assert_eq!(parse_minor_units(expect_fact(schedule, "Amount lent")), lent, "{log:#?}");
-        assert_eq!(parse_minor_units(expect_fact(schedule, "To settle")), view.payoff.get(), "{log:#?}");
-        assert_eq!(parse_rate(expect_fact(schedule, "Interest rate")), view.rate, "{log:#?}");
+        assert_eq!(parse_minor_units(expect_summary_field(schedule, "Amount lent")), lent, "{log:#?}");
+        assert_eq!(
+            parse_minor_units(expect_summary_field(schedule, "To settle")),
+            view.payoff.get(),
+            "{log:#?}"
+        );
+        assert_eq!(parse_rate(expect_summary_field(schedule, "Interest rate")), view.rate, "{log:#?}");
         check_instalments(schedule, &view.rows.iter().collect::<Vec<_>>(), log);
         check_control_accounts(schedule, bank, view);
         let flows: Vec<_> = view.payments_agreed.iter().map(|(on, amount)| (*on, amount.get())).collect();
@@ -250,7 +254,7 @@ impl DocumentChecker {
         }
         let before = bank.loan_view();
         if before.state == LoanState::Active && before.payoff.is_positive() {
-            let payoff = parse_minor_units(expect_fact(
+            let payoff = parse_minor_units(expect_summary_field(
                 &self.document_source(bank).build_schedule(LOAN_ID).unwrap(),
                 "To settle",
             ));
@@ -260,13 +264,13 @@ impl DocumentChecker {
         }
         if before.state == LoanState::WrittenOff {
             let schedule = self.document_source(bank).build_schedule(LOAN_ID).unwrap();
-            let owed = expect_fact(&schedule, "To settle");
+            let owed = expect_summary_field(&schedule, "To settle");
             assert!(schedule.table.is_none() && schedule.text[0].contains(owed), "{schedule:?}");
             let accepted = [parse_minor_units(owed) + 1, parse_minor_units(owed)]
-                .map(|amount| bank.pay_recovery(amount));
+                .map(|amount| bank.repay_written_off_loan(amount));
             assert_eq!(accepted, [false, parse_minor_units(owed) > 0], "{owed}: {:#?}", bank.log);
             assert_eq!(
-                parse_minor_units(expect_fact(
+                parse_minor_units(expect_summary_field(
                     &self.document_source(bank).build_schedule(LOAN_ID).unwrap(),
                     "To settle"
                 )),
@@ -282,7 +286,7 @@ impl DocumentChecker {
                 let source = DocumentSource { language: Language::Chinese, ..self.document_source(bank) };
                 let receipt = source.build_receipt(movement.id).unwrap();
                 assert_eq!(
-                    parse_chinese_amount(expect_fact(&receipt, "金额大写")),
+                    parse_chinese_amount(expect_summary_field(&receipt, "金额大写")),
                     movement.amount.abs(),
                     "{receipt:?}"
                 );

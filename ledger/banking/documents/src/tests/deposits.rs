@@ -1,7 +1,7 @@
 //! Checks deposit rate letters against the ledger: the interest that a customer calculates from the letter alone
 //! must be the interest that day-end pays.
 
-use super::checks::{find_fact, parse_minor_units};
+use super::checks::{find_summary_field, parse_minor_units};
 use super::steps::Rng;
 use crate::{CustomerDocument, DocumentSettings, DocumentSource, Language};
 use fen_book::{AccountId, Timestamp};
@@ -54,7 +54,9 @@ fn yearly_interest(rates: &str, balance: i128) -> i128 {
 
 /// Returns the interest that a letter promises on a balance for [`ACCRUAL_DAYS`] days, in minor units.
 fn promised_interest(letter: &CustomerDocument, from: Day, balance: i128) -> i128 {
-    if find_fact(letter, "Minimum balance").is_some_and(|minimum| balance < parse_minor_units(minimum)) {
+    if find_summary_field(letter, "Minimum balance")
+        .is_some_and(|minimum| balance < parse_minor_units(minimum))
+    {
         return 0;
     }
     let (mut rates, mut total) = ("", 0);

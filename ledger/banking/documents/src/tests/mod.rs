@@ -19,14 +19,14 @@ mod words;
 use bank::TestBank;
 use checks::DocumentChecker;
 use std::ops::Range;
-use steps::{Kind, Rng, Step, random_sequence};
+use steps::{LoanStepKind, Rng, Step, random_sequence};
 
-fn check_sequence(seed: u64, checker: &mut DocumentChecker) {
+fn check_random_event_sequence(seed: u64, checker: &mut DocumentChecker) {
     let (setup, mut steps) = random_sequence(seed);
     // Few sequences end in a loss by chance.
-    let ending: &[Kind] = match seed % 8 {
-        0 => &[Kind::WriteOff],
-        1 => &[Kind::ChargeOff, Kind::Wait(40), Kind::WriteOff],
+    let ending: &[LoanStepKind] = match seed % 8 {
+        0 => &[LoanStepKind::WriteOff],
+        1 => &[LoanStepKind::ChargeOff, LoanStepKind::Wait(40), LoanStepKind::WriteOff],
         _ => &[],
     };
     steps.extend(ending.iter().map(|kind| Step::of(*kind, seed)));
@@ -36,15 +36,15 @@ fn check_sequence(seed: u64, checker: &mut DocumentChecker) {
     let rng = &mut Rng(!seed);
     checker.check_amounts(&bank, rng);
     for step in &steps {
-        if let Some(days) = bank.days_closed_by(step) {
-            checker.wait_and_check_rate(&mut bank, days);
+        if let Some(days) = bank.days_closed_by_step(step) {
+            checker.close_days_and_check_rate(&mut bank, days);
         } else if !bank.run_step(step) {
             continue;
         }
         checker.check_amounts(&bank, rng);
     }
     if seed % 4 == 3 {
-        checker.check_cost_of_punctual_loan(&setup, &steps);
+        checker.check_annual_cost_if_paid_on_time(&setup, &steps);
     }
     checker.check_collection_and_settlement(&mut bank, rng);
 }
@@ -67,7 +67,7 @@ fn check_seeds(default: Range<u64>, mut check: impl FnMut(u64)) {
 #[test]
 fn documents_agree_with_the_ledger_after_random_events() {
     let mut checker = DocumentChecker::default();
-    check_seeds(3_000_000..3_000_024, |seed| check_sequence(seed, &mut checker));
+    check_seeds(3_000_000..3_000_024, |seed| check_random_event_sequence(seed, &mut checker));
     for kind in [
         "statement",
         "statement with an opening balance",

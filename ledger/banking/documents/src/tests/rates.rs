@@ -1,7 +1,7 @@
 //! Checks loan rate letters against the rates that were agreed, and against the rate that day-end later applies.
 
 use super::bank::{LOAN_ID, TestBank};
-use super::checks::{DocumentChecker, check_instalments, expect_fact};
+use super::checks::{DocumentChecker, check_instalments, expect_summary_field};
 use super::steps::Rng;
 use crate::{CustomerDocument, DocumentError, Language};
 use fen_book::loan::view::{LoanState, LoanView};
@@ -24,7 +24,7 @@ fn stated_rate(letter: &CustomerDocument, from: Day) -> Rate {
     let start =
         format!("From {}, the interest rate of your loan {LOAN_ID} is ", format_day(Language::English, from));
     let rate = parse_rate(letter.text[1].strip_prefix(&start).expect(&letter.text[1]));
-    assert_eq!(parse_rate(expect_fact(letter, "Interest rate")), rate, "{letter:?}");
+    assert_eq!(parse_rate(expect_summary_field(letter, "Interest rate")), rate, "{letter:?}");
     rate
 }
 
@@ -68,7 +68,7 @@ impl DocumentChecker {
     }
 
     /// Closes a number of days, and checks that the rate on the last day is the one that a letter stated in advance.
-    pub(super) fn wait_and_check_rate(&mut self, bank: &mut TestBank, days: i64) {
+    pub(super) fn close_days_and_check_rate(&mut self, bank: &mut TestBank, days: i64) {
         let last = bank.today().plus_days(days - 1).unwrap();
         let letter = self.document_source(bank).build_loan_rate_notice(LOAN_ID, Some(last));
         bank.wait(days);

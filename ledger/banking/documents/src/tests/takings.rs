@@ -1,7 +1,7 @@
 //! Checks the reminders of takings loans. The expected amounts come from the terms and from the money that leaves
 //! the borrower's account, by the rules of `docs/takings-loans.md`.
 
-use super::checks::{expect_fact, parse_minor_units};
+use super::checks::{expect_summary_field, parse_minor_units};
 use super::deposits::execute;
 use super::steps::Rng;
 use crate::{CustomerDocument, DocumentError, DocumentSettings, DocumentSource, Language};
@@ -14,7 +14,7 @@ use serde_json::json;
 const LOAN_ID: u128 = 5;
 const SALE_CODE: u16 = 7;
 
-struct TestVendor {
+struct TakingsLoanFixture {
     ledger: Ledger,
     today: Day,
     disbursed_on: Day,
@@ -31,7 +31,7 @@ struct TestVendor {
     paid_in_period: i128,
 }
 
-impl TestVendor {
+impl TakingsLoanFixture {
     /// Disburses a loan with random terms, which the borrower spends at once.
     fn with_random_loan(rng: &mut Rng) -> Self {
         let ledger = Ledger::in_memory(Timestamp::new(1_700_000_000_000_000_000));
@@ -124,7 +124,7 @@ impl TestVendor {
         let (text, since) = (&reminder.text[1], self.arrears.first().map_or(self.final_on, |(on, _)| *on));
         assert_eq!(parse_minor_units(text), self.overdue_amount(), "seed {seed}: {reminder:?}");
         assert_eq!(
-            parse_minor_units(expect_fact(&reminder, "Still to pay")),
+            parse_minor_units(expect_summary_field(&reminder, "Still to pay")),
             self.owed,
             "seed {seed}: {reminder:?}"
         );
@@ -168,12 +168,12 @@ impl TestVendor {
     }
 }
 
-/// The number of account states that [`TestVendor::check_auto_debit_matches_reminder`] tests.
+/// The number of account states that [`TakingsLoanFixture::check_auto_debit_matches_reminder`] tests.
 const ACCOUNT_STATE_COUNT: u64 = 7;
 
 fn check_reminders(seed: u64) {
     let rng = &mut Rng(seed);
-    let mut vendor = TestVendor::with_random_loan(rng);
+    let mut vendor = TakingsLoanFixture::with_random_loan(rng);
     let days = rng.between(10, 32);
     for _ in 0..days {
         if rng.one_in(4) {

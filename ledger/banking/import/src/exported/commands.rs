@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 pub(super) const LOAN_EVENT_EXTRA_TIMESTAMPS: u64 = 31;
 
 /// A line reader for the loans file.
-pub(super) struct LoanFileReader {
+pub(super) struct LoanExportReader {
     path: PathBuf,
     reader: BufReader<TextReader<File>>,
     line: u64,
@@ -36,7 +36,7 @@ pub(super) struct ExportedCommand {
 }
 
 /// A line of the file.
-pub(super) enum LoanFileLine {
+pub(super) enum LoanExportLine {
     Command(ExportedCommand),
     /// The exported state of a loan.
     Loan(u64, Value),
@@ -58,7 +58,7 @@ fn open(path: &Path) -> Result<File, ImportError> {
         .map_err(|error| ImportError::unreachable(format!("{}: cannot open: {error}", path.display())))
 }
 
-impl LoanFileReader {
+impl LoanExportReader {
     pub(super) fn open(path: &Path) -> Result<Self, ImportError> {
         let mut lines = Self {
             path: path.to_owned(),
@@ -97,10 +97,10 @@ impl LoanFileReader {
             .map_err(|error| self.error_at_line(&format!("{error}")).with_help("import the file unmodified"))
     }
 
-    pub(super) fn next(&mut self) -> Result<Option<LoanFileLine>, ImportError> {
+    pub(super) fn next(&mut self) -> Result<Option<LoanExportLine>, ImportError> {
         let Some(mut value) = self.next_value()? else { return Ok(None) };
         if let Some(loan) = value.get_mut("loan") {
-            return Ok(Some(LoanFileLine::Loan(self.line, loan.take())));
+            return Ok(Some(LoanExportLine::Loan(self.line, loan.take())));
         }
         let record =
             parse_record(&value).ok_or_else(|| self.error_at_line("not a valid `fen export` record"))?;
@@ -122,7 +122,7 @@ impl LoanFileReader {
             | Applied::Caller(_)
             | Applied::Grants(_) => (timestamp, timestamp),
         };
-        Ok(Some(LoanFileLine::Command(ExportedCommand { line: self.line, applied, after, now })))
+        Ok(Some(LoanExportLine::Command(ExportedCommand { line: self.line, applied, after, now })))
     }
 }
 
@@ -148,9 +148,9 @@ pub(super) struct ControlAccounts(HashSet<u64>);
 impl ControlAccounts {
     pub(super) fn read_from(path: &Path) -> Result<Self, ImportError> {
         let mut products = HashSet::new();
-        let mut lines = LoanFileReader::open(path)?;
+        let mut lines = LoanExportReader::open(path)?;
         while let Some(line) = lines.next()? {
-            let LoanFileLine::Command(ExportedCommand { applied, .. }) = line else { continue };
+            let LoanExportLine::Command(ExportedCommand { applied, .. }) = line else { continue };
             let product = if let Applied::Loans(LoanCommand::PutProduct(product)) = &applied {
                 product.id
             } else if let Applied::Agreements(AgreementCommand::PutProduct(product)) = &applied {

@@ -8,7 +8,7 @@
 //! **Invariants.** The original order is preserved. Any difference in the final state is reported.
 
 use super::commands::{
-    ControlAccounts, ExportedCommand, LOAN_EVENT_EXTRA_TIMESTAMPS, LoanFileLine, LoanFileReader,
+    ControlAccounts, ExportedCommand, LOAN_EVENT_EXTRA_TIMESTAMPS, LoanExportLine, LoanExportReader,
 };
 use super::rows::{ExportedAccount, ExportedRows, ExportedTransfer, reservation_with_timeout};
 use super::{ExportKind, ImportSummary, ReplayClock};
@@ -31,7 +31,7 @@ use std::path::{Path, PathBuf};
 
 /// The temporary limit of every account with a limit while transfers are replayed. Historical limits are
 /// unknown without the loans file.
-const LIMIT_DURING_REPLAY: Amount = Amount::new(u128::MAX >> 1);
+const OVERDRAFT_LIMIT_DURING_REPLAY: Amount = Amount::new(u128::MAX >> 1);
 
 /// The number of loans compared per lookup.
 const LOANS_PER_LOOKUP_MAX: usize = 500;
@@ -110,7 +110,7 @@ impl<'a> Replay<'a> {
         }
         self.replay_all(accounts, transfers, loans)?;
         if let Some(accounts) = accounts {
-            self.finish_accounts(accounts, transfers.is_some(), loans.is_some())?;
+            self.restore_limits_and_compare(accounts, transfers.is_some(), loans.is_some())?;
         }
         if let Some(loans) = loans {
             self.compare_loans(loans)?;
@@ -135,7 +135,7 @@ impl<'a> Replay<'a> {
             LookaheadReader { rows: accounts.map(ExportedRows::open).transpose()?, next: None };
         let mut transfer_rows =
             LookaheadReader { rows: transfers.map(ExportedRows::open).transpose()?, next: None };
-        let mut lines = loans.map(LoanFileReader::open).transpose()?;
+        let mut lines = loans.map(LoanExportReader::open).transpose()?;
         account_rows.advance(ExportedRows::parse_account)?;
         transfer_rows.advance(ExportedRows::parse_transfer)?;
         let has_loans = loans.is_some();
@@ -202,7 +202,10 @@ impl<'a> Replay<'a> {
         let limited = batch.iter().filter(|opened| opened.limit > 0 && !has_loans);
         let limits: Vec<(u64, LimitChange)> = limited
             .map(|opened| {
-                (opened.line, LimitChange { account_id: opened.account.id, limit: LIMIT_DURING_REPLAY })
+                (
+                    opened.line,
+                    LimitChange { account_id: opened.account.id, limit: OVERDRAFT_LIMIT_DURING_REPLAY },
+                )
             })
             .collect();
         self.set_limits(&limits)
@@ -342,7 +345,7 @@ impl<'a> Replay<'a> {
                     }
                     LoanReply::DayEnd(_) => Vec::new(),
                 };
-                self.count_statuses(line, &statuses);
+                self.count_command_statuses(line, &statuses);
                 Ok(())
             }
             // Imported sales have no spare timestamps for repayments, so the result would differ silently.
@@ -351,8 +354,8 @@ impl<'a> Replay<'a> {
                 Ok(())
             }
             Applied::Agreements(command) => {
-                let statuses = self.books.execute_agreements(&command)?;
-                self.count_statuses(line, &statuses);
+                let statuses = self.books.submit_agreement_command(&command)?;
+                self.count_command_statuses(line, &statuses);
                 Ok(())
             }
             // Caller records stay with the original ledger.
@@ -360,7 +363,7 @@ impl<'a> Replay<'a> {
         }
     }
 
-    fn count_statuses(&mut self, line: u64, statuses: &[&str]) {
+    fn count_command_statuses(&mut self, line: u64, statuses: &[&str]) {
         for status in statuses {
             match *status {
                 "created" => self.summary.loans += 1,
@@ -392,7 +395,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Sets the accounts' final limits and compares their balances with the export.
-    fn finish_accounts(
+    fn restore_limits_and_compare(
         &mut self,
         path: &Path,
         has_transfers: bool,
@@ -446,12 +449,12 @@ impl<'a> Replay<'a> {
 
     /// Compares each loan, including its schedule and arrears, with the export.
     fn compare_loans(&mut self, path: &Path) -> Result<(), ImportError> {
-        let mut lines = LoanFileReader::open(path)?;
+        let mut lines = LoanExportReader::open(path)?;
         let mut batch: Vec<(u64, Value)> = Vec::new();
         loop {
             let next = lines.next()?;
             let is_end = next.is_none();
-            if let Some(LoanFileLine::Loan(line, loan)) = next {
+            if let Some(LoanExportLine::Loan(line, loan)) = next {
                 batch.push((line, loan));
             }
             if batch.len() == LOANS_PER_LOOKUP_MAX || (is_end && !batch.is_empty()) {
@@ -484,12 +487,12 @@ fn first_field_difference(exported: &Value, actual: &Value) -> Option<String> {
     })
 }
 
-fn next_command(lines: &mut Option<LoanFileReader>) -> Result<Option<ExportedCommand>, ImportError> {
+fn next_command(lines: &mut Option<LoanExportReader>) -> Result<Option<ExportedCommand>, ImportError> {
     let Some(lines) = lines else { return Ok(None) };
     loop {
         match lines.next()? {
-            Some(LoanFileLine::Command(command)) => return Ok(Some(command)),
-            Some(LoanFileLine::Loan(..)) => {}
+            Some(LoanExportLine::Command(command)) => return Ok(Some(command)),
+            Some(LoanExportLine::Loan(..)) => {}
             None => return Ok(None),
         }
     }

@@ -3,7 +3,7 @@
 use crate::column_names::{self, ColumnRole, currency_column};
 use crate::date::read_date;
 use crate::error::ImportError;
-use crate::summary_rows::{SummaryKind, summary_kind};
+use crate::summary_rows::{SummaryRowKind, summary_kind};
 use fen_tabular::{
     AmountFormat, SeparatorDetector, Separators, TableConfig, TableError, TableReader, TextEncoding,
     same_name,
@@ -111,7 +111,7 @@ impl MappingDraft {
             warnings
                 .push(format!("the encoding is assumed to be {encoding}; check the non-ASCII characters"));
         }
-        warnings.extend(amount.direction_warning(&header, &rows));
+        warnings.extend(amount.ambiguous_sign_warning(&header, &rows));
         warnings.extend(amount.duplicate_name_warning(&header));
         let mut draft = Self {
             delimiter: char::from(table.delimiter()),
@@ -128,7 +128,9 @@ impl MappingDraft {
         };
         draft.currency = draft.detect_currency();
         draft.detect_currency_column();
-        if let (None, Some(column)) = (draft.own_account_column(), draft.filled_column(ColumnRole::Account)) {
+        if let (None, Some(column)) =
+            (draft.own_account_column(), draft.find_fully_populated_column(ColumnRole::Account))
+        {
             let name = &draft.header[column];
             draft.warnings.push(format!(
                 "the accounts in column {name} may be those of payers and payees: set the customer's \
@@ -144,7 +146,7 @@ impl MappingDraft {
     }
 
     /// Returns whether the file gives no indication of its currency.
-    pub fn ledger_is_unknown(&self) -> bool {
+    pub fn is_currency_unknown(&self) -> bool {
         self.currency.is_none() && self.currencies.is_none()
     }
 
@@ -213,7 +215,7 @@ impl MappingDraft {
     }
 
     /// Returns the first column with this role that has a value in every row.
-    fn filled_column(&self, role: ColumnRole) -> Option<usize> {
+    fn find_fully_populated_column(&self, role: ColumnRole) -> Option<usize> {
         let is_filled = |column: &usize| self.rows.iter().all(|row| !row[*column].is_empty());
         column_names::candidate_columns(role, &self.header).into_iter().find(is_filled)
     }
@@ -221,12 +223,12 @@ impl MappingDraft {
     /// Returns the column with the customer's own account. If the file names payers and payees, accounts that
     /// vary by row are theirs.
     fn own_account_column(&self) -> Option<usize> {
-        let column = self.filled_column(ColumnRole::Account)?;
+        let column = self.find_fully_populated_column(ColumnRole::Account)?;
         let accounts: BTreeSet<&str> = self.rows.iter().map(|row| row[column].as_str()).collect();
-        let has_party_columns = self.header.iter().any(|name| column_names::is_counterparty(name));
+        let has_party_columns = self.header.iter().any(|name| column_names::is_counterparty_column(name));
         // A file with a different account in every row is unlikely to be one customer's statement.
         let is_varied = accounts.len() * 2 > self.rows.len() && self.rows.len() > 1;
-        let is_own = column_names::is_own_account(&self.header[column])
+        let is_own = column_names::is_own_account_column(&self.header[column])
             || !has_party_columns && !is_varied
             || accounts.len() == 1 && self.rows.len() > 1;
         is_own.then_some(column)
@@ -325,7 +327,7 @@ impl MappingDraft {
         {
             writeln!(out, "\n[fee]\ncolumn = {}", self.column_reference(column))?;
         }
-        self.write_skip(out)
+        self.write_skip_rules(out)
     }
 
     fn write_amount(&self, out: &mut String) -> std::fmt::Result {
@@ -359,7 +361,7 @@ impl MappingDraft {
             let lists: Vec<String> = [credit, debit].map(list).into();
             let check = if credit.is_empty()
                 || debit.is_empty()
-                || other.iter().any(|word| !column_names::is_neutral(word))
+                || other.iter().any(|word| !column_names::is_neutral_indicator(word))
             {
                 " # CHECK: which values mean credit and which debit"
             } else {
@@ -371,9 +373,9 @@ impl MappingDraft {
     }
 
     /// Writes rules that skip rows which were reversed, are still pending or moved no money.
-    fn write_skip(&self, out: &mut String) -> std::fmt::Result {
+    fn write_skip_rules(&self, out: &mut String) -> std::fmt::Result {
         if let AmountColumns::BySign { sign, other, .. } = &self.amount {
-            let neutral = other.iter().filter(|word| column_names::is_neutral(word));
+            let neutral = other.iter().filter(|word| column_names::is_neutral_indicator(word));
             let neutral: Vec<String> =
                 neutral.map(|word| toml::Value::String(word.clone()).to_string()).collect();
             if !neutral.is_empty() {
@@ -396,7 +398,7 @@ impl MappingDraft {
             };
             let mut skipped: Vec<&str> = values.iter().copied().filter(is_skipped).collect();
             // The next export may have pending rows even if this one has none.
-            skipped.extend(values.iter().filter_map(|value| column_names::pending_counterpart(value)));
+            skipped.extend(values.iter().filter_map(|value| column_names::pending_status_for_booked(value)));
             skipped.sort_unstable();
             skipped.dedup_by_key(|value| value.to_lowercase());
             if !skipped.is_empty() {
@@ -465,7 +467,7 @@ impl AmountColumns {
     }
 
     /// Returns a warning if the direction of the amounts is ambiguous.
-    fn direction_warning(&self, header: &[String], rows: &[Vec<String>]) -> Option<String> {
+    fn ambiguous_sign_warning(&self, header: &[String], rows: &[Vec<String>]) -> Option<String> {
         match self {
             Self::Signed(amount) if rows.len() > 1 && !rows.iter().any(|row| is_negative(&row[*amount])) => {
                 Some(format!(
@@ -547,7 +549,8 @@ fn read_sample(path: &Path, encoding: Option<TextEncoding>) -> Result<ColumnSamp
         match table.next_row() {
             Ok(None) => break,
             Ok(Some(row)) => {
-                let is_balance = row.cells().filter_map(summary_kind).any(|kind| kind != SummaryKind::Total);
+                let is_balance =
+                    row.cells().filter_map(summary_kind).any(|kind| kind != SummaryRowKind::Total);
                 let has_day = || dates.iter().any(|column| row.cell(*column).chars().any(char::is_numeric));
                 if !is_balance && has_day() {
                     rows.push((0..width).map(|column| row.cell(column).to_owned()).collect());

@@ -6,7 +6,7 @@ use jiff::civil::Date;
 use std::borrow::Cow;
 
 /// The maximum distance from the row's date of a date with an ambiguous century or field order.
-const DAYS_APART_MAX: i32 = 366;
+const AMBIGUOUS_DATE_DISTANCE_DAYS_MAX: i32 = 366;
 
 /// The maximum length of a text that may be a date, a time or a number.
 const NORMALIZED_CELL_LENGTH_MAX: usize = 40;
@@ -28,7 +28,7 @@ const MONTH_NAMES: [&[&str]; 12] = [
 ];
 
 /// The month names used in keys.
-const SHORT_MONTHS: [&str; 12] =
+const MONTH_ABBREVIATIONS: [&str; 12] =
     ["JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"];
 
 /// Normalises a cell. `format` is the mapping's date format, and `row_date` is the row's date.
@@ -136,8 +136,9 @@ fn parse_date(text: &str, format: &str, row_date: Date) -> Option<Date> {
             .min_by_key(|date| days_between(*date, row_date))
     };
     if let Some(month) = parse_month_name(two) {
-        return date(three, month, one)
-            .filter(|date| three.len() == 4 || days_between(*date, row_date) <= DAYS_APART_MAX);
+        return date(three, month, one).filter(|date| {
+            three.len() == 4 || days_between(*date, row_date) <= AMBIGUOUS_DATE_DISTANCE_DAYS_MAX
+        });
     }
     if !has_uniform_separator {
         return None;
@@ -162,7 +163,7 @@ fn parse_date(text: &str, format: &str, row_date: Date) -> Option<Date> {
             candidates.into_iter().flatten().min_by_key(|date| days_between(*date, row_date))
         }
     };
-    found.filter(|date| three.len() == 4 || days_between(*date, row_date) <= DAYS_APART_MAX)
+    found.filter(|date| three.len() == 4 || days_between(*date, row_date) <= AMBIGUOUS_DATE_DISTANCE_DAYS_MAX)
 }
 
 fn days_between(one: Date, other: Date) -> i32 {
@@ -187,7 +188,7 @@ fn day_of_month(cell: &str) -> Option<String> {
         _ => return None,
     };
     let number = digits.parse::<u16>().ok()? % 100;
-    let name = SHORT_MONTHS.get(usize::try_from(parse_month_name(name)?).ok()? - 1)?;
+    let name = MONTH_ABBREVIATIONS.get(usize::try_from(parse_month_name(name)?).ok()? - 1)?;
     Some(format!("{name}-{number}"))
 }
 

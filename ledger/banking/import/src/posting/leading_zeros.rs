@@ -3,31 +3,31 @@
 //!
 //! The original width is determined from one existing row and then applied to all.
 
-use super::{BatchPoster, PendingTransfer, RowOutcome};
+use super::{BatchPoster, QueuedTransfer, RowOutcome};
 use crate::error::ImportError;
 use crate::key::ZeroPadding;
 use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
 /// Maximum number of ids looked up per import to determine the zero padding.
-pub(super) const PADDING_PROBES_MAX: usize = 200_000;
+pub(super) const ZERO_PADDING_LOOKUPS_MAX: usize = 200_000;
 
 /// Number of rows per batch for which padding of two numbers at once is tried.
-const PAIR_PROBE_ROWS: usize = 8;
+const TWO_NUMBER_PADDING_PROBE_ROWS: usize = 8;
 
 impl BatchPoster<'_> {
     /// Counts the rows that are in the ledger under zero-padded numbers, which a spreadsheet stripped when it
     /// resaved the file.
-    pub(super) fn skip_posted_with_padding(
+    pub(super) fn skip_rows_posted_zero_padded(
         &mut self,
-        mut requested: Vec<PendingTransfer>,
-    ) -> Result<Vec<PendingTransfer>, ImportError> {
+        mut requested: Vec<QueuedTransfer>,
+    ) -> Result<Vec<QueuedTransfer>, ImportError> {
         let until = self.timestamps.until;
-        let may_exist = |(transfer, pending): &PendingTransfer| {
+        let may_exist = |(transfer, pending): &QueuedTransfer| {
             pending.alternatives.as_ref().is_some_and(|alternatives| alternatives.has_bare_numbers)
                 && (until.only_now || transfer.timestamp <= until.transfers)
         };
         while requested.iter().any(may_exist) {
-            let padded_ids_of = |(_, pending): &PendingTransfer| -> Vec<TransferId> {
+            let padded_ids_of = |(_, pending): &QueuedTransfer| -> Vec<TransferId> {
                 let alternatives =
                     pending.alternatives.iter().filter(|alternatives| alternatives.has_bare_numbers);
                 let ids = alternatives.flat_map(|alternatives| {
@@ -55,19 +55,19 @@ impl BatchPoster<'_> {
                 }
             }
             requested = new;
-            let rows: Vec<&PendingTransfer> = requested.iter().filter(|row| may_exist(row)).collect();
-            let Some(padding) = self.detect_padding(&rows)? else { break };
+            let rows: Vec<&QueuedTransfer> = requested.iter().filter(|row| may_exist(row)).collect();
+            let Some(padding) = self.detect_zero_padding(&rows)? else { break };
             self.paddings.push(padding);
         }
         Ok(requested)
     }
 
     /// Returns the zero padding under which one of these rows exists in the ledger, if any does.
-    fn detect_padding(&mut self, rows: &[&PendingTransfer]) -> Result<Option<ZeroPadding>, ImportError> {
+    fn detect_zero_padding(&mut self, rows: &[&QueuedTransfer]) -> Result<Option<ZeroPadding>, ImportError> {
         let mut candidates: Vec<(TransferId, ZeroPadding, &Transfer)> = Vec::new();
         for (index, (transfer, pending)) in rows.iter().enumerate() {
             let Some(alternatives) = &pending.alternatives else { continue };
-            for padding in alternatives.possible_paddings(index < PAIR_PROBE_ROWS) {
+            for padding in alternatives.possible_zero_paddings(index < TWO_NUMBER_PADDING_PROBE_ROWS) {
                 let ids = alternatives.padded_ids(&padding).into_iter().map(TransferId::new);
                 let ids = ids.filter(|id| !self.claimed.contains(id));
                 candidates.extend(ids.map(|id| (id, padding.clone(), transfer)));

@@ -7,7 +7,7 @@ use crate::rules::DateOrder;
 use crate::values::excerpt;
 
 /// The number of significant digits that spreadsheets keep. They replace the rest with zeros.
-const SPREADSHEET_DIGITS: usize = 15;
+const SPREADSHEET_PRECISION_DIGITS: usize = 15;
 
 /// The indices of the fields that hold account, loan and product numbers.
 const NUMBER_FIELDS: std::ops::RangeInclusive<usize> = 3..=6;
@@ -85,7 +85,7 @@ impl ColumnHints {
             |index: &usize| !self.is_exact[*index] && is_spreadsheet_rounded(&cells[*index]) == Some(true);
         let number = &cells[NUMBER_FIELDS.into_iter().find(looks_rounded)?];
         let message = format!(
-            "'{}' is a number that a spreadsheet has rounded to {SPREADSHEET_DIGITS} digits: format \
+            "'{}' is a number that a spreadsheet has rounded to {SPREADSHEET_PRECISION_DIGITS} digits: format \
              the column as text and copy the numbers from the original file again; if the number \
              really ends in zeros, write it as =\"{}\"",
             excerpt(number),
@@ -99,8 +99,8 @@ impl ColumnHints {
 /// the cell is not a long number.
 fn is_spreadsheet_rounded(cell: &str) -> Option<bool> {
     let digits = cell.strip_suffix(".0").unwrap_or(cell).as_bytes();
-    let is_long = digits.len() > SPREADSHEET_DIGITS && digits.iter().all(u8::is_ascii_digit);
-    is_long.then(|| digits[SPREADSHEET_DIGITS..].iter().all(|digit| *digit == b'0'))
+    let is_long = digits.len() > SPREADSHEET_PRECISION_DIGITS && digits.iter().all(u8::is_ascii_digit);
+    is_long.then(|| digits[SPREADSHEET_PRECISION_DIGITS..].iter().all(|digit| *digit == b'0'))
 }
 
 /// Unwraps a cell that is written as a formula to stop spreadsheets from changing it: `="001017"`.

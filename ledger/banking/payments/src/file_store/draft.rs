@@ -1,12 +1,12 @@
 //! Writes the directory of a payment file while the file is being validated.
 
 use super::inspection::{LedgerQueries, format_totals, inspect_and_copy};
-use super::{DUPLICATES_FILE, FileStoreError, SHARED_IDS_FILE, StoredFile, TOTALS_FILE, io_error_at};
+use super::{DUPLICATES_FILE, FileStoreError, REPEATED_IDS_FILE, StoredFile, TOTALS_FILE, io_error_at};
 use crate::check::CheckedFile;
-use crate::encrypted::PaymentFilePart;
+use crate::encrypted::StorePartWriter;
 use crate::ids::FileIds;
 use crate::rules::PaymentFileRules;
-use crate::shared_ids::{DisambiguatingSource, RepeatedIdHashes};
+use crate::shared_ids::{RepeatedIdHashes, RepeatedIdMarkingSource};
 use crate::submission::{FileInspection, Submission};
 use crate::{payment_index, texts};
 use fen_book::payment_files::BatchFile;
@@ -16,7 +16,7 @@ use std::io::Write as _;
 use std::path::Path;
 
 /// Writes the contents of a payment file's directory.
-pub(super) fn write_draft(
+pub(super) fn write_staging_directory(
     draft: &Path,
     path: &Path,
     (rules, rules_text): (&PaymentFileRules, &str),
@@ -25,13 +25,13 @@ pub(super) fn write_draft(
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<FileInspection, FileStoreError> {
     let copy_path = draft.join("file");
-    let copy = PaymentFilePart::create(&copy_path).map_err(io_error_at(&copy_path))?;
+    let copy = StorePartWriter::create(&copy_path).map_err(io_error_at(&copy_path))?;
     let extract_path = draft.join("extract");
-    let extract = PaymentFilePart::create(&extract_path).map_err(io_error_at(&extract_path))?;
+    let extract = StorePartWriter::create(&extract_path).map_err(io_error_at(&extract_path))?;
     let texts_path = draft.join(texts::FILE_NAMES[0]);
-    let texts = PaymentFilePart::create(&texts_path).map_err(io_error_at(&texts_path))?;
+    let texts = StorePartWriter::create(&texts_path).map_err(io_error_at(&texts_path))?;
     let index_path = draft.join(payment_index::INDEX_FILE_NAME);
-    let index = PaymentFilePart::create(&index_path).map_err(io_error_at(&index_path))?;
+    let index = StorePartWriter::create(&index_path).map_err(io_error_at(&index_path))?;
     let outputs = Some([copy.clone(), extract.clone(), texts.clone(), index.clone()]);
     let inspected = inspect_and_copy(path, rules, submission, outputs, books, on_progress)?;
     copy.finish().map_err(io_error_at(&copy_path))?;
@@ -44,8 +44,10 @@ pub(super) fn write_draft(
         // The items that share an id are known only after the first pass.
         let shared = RepeatedIdHashes { names: shared.clone(), duplicates: Some(twice.clone()) };
         let filed = StoredFile { directory: draft.to_owned(), rules: rules.clone(), ids: names };
-        filed
-            .write_texts(&mut DisambiguatingSource::new(filed.open_original_file()?, shared), &mut |_| {})?;
+        filed.write_texts(
+            &mut RepeatedIdMarkingSource::new(filed.open_original_file()?, shared),
+            &mut |_| {},
+        )?;
     }
     texts::build_text_index(draft, names).map_err(io_error_at(&texts_path))?;
     let (shared, duplicates) = (encode_hashes(shared), encode_hashes(twice));
@@ -56,17 +58,17 @@ pub(super) fn write_draft(
     let parts = [
         ("rules.toml", rules_text.as_bytes()),
         (TOTALS_FILE, totals.as_bytes()),
-        (SHARED_IDS_FILE, &shared[..]),
+        (REPEATED_IDS_FILE, &shared[..]),
         (DUPLICATES_FILE, &duplicates[..]),
     ];
     for (name, bytes) in parts.into_iter().chain(loans) {
-        write_part(&draft.join(name), bytes)?;
+        write_file_durably(&draft.join(name), bytes)?;
     }
     Ok(inspected)
 }
 
 /// Writes a small file durably.
-pub(super) fn write_part(path: &Path, bytes: &[u8]) -> Result<(), FileStoreError> {
+pub(super) fn write_file_durably(path: &Path, bytes: &[u8]) -> Result<(), FileStoreError> {
     let mut file = File::create(path).map_err(io_error_at(path))?;
     file.write_all(bytes).and_then(|()| file.sync_all()).map_err(io_error_at(path))
 }

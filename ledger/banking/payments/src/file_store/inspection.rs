@@ -2,12 +2,12 @@
 
 use super::{FileStoreError, io_error_at};
 use crate::check::{CheckedFile, validate_file};
-use crate::encrypted::PaymentFilePart;
-use crate::extract::ExtractWriter;
+use crate::encrypted::StorePartWriter;
+use crate::extract::ParseCacheWriter;
 use crate::ids::FileIds;
-use crate::legacy_accounts::{KnownAccounts, ResolvingSource};
+use crate::legacy_accounts::{AccountResolvingSource, ExistingAccountsLookup};
 use crate::open::open;
-use crate::payment_index::IndexingSource;
+use crate::payment_index::IndexWritingSource;
 use crate::reason::{FileError, Reason};
 use crate::rules::PaymentFileRules;
 use crate::submission::{FileInspection, Submission};
@@ -26,7 +26,7 @@ use std::rc::Rc;
 /// A reader that hashes its input, optionally copies it, and reports progress.
 struct HashingReader<'a> {
     from: Box<dyn Read>,
-    copy: Option<PaymentFilePart>,
+    copy: Option<StorePartWriter>,
     hash: Rc<RefCell<Sha256>>,
     on_progress: &'a mut dyn FnMut(u64),
 }
@@ -64,7 +64,7 @@ pub(super) struct LedgerQueries<'b> {
     /// Returns the number of commands the ledger has received, so that reading can yield to other clients.
     pub(super) commands: &'b dyn Fn() -> u64,
     /// Looks up which accounts exist.
-    pub(super) known: &'b KnownAccounts<'b>,
+    pub(super) known: &'b ExistingAccountsLookup<'b>,
 }
 
 /// Inspects a file. `outputs` receives a copy of the file, its extract, the payer texts and a payment index.
@@ -72,7 +72,7 @@ pub(super) fn inspect_and_copy(
     path: &Path,
     rules: &PaymentFileRules,
     submission: &Submission<'_>,
-    outputs: Option<[PaymentFilePart; 4]>,
+    outputs: Option<[StorePartWriter; 4]>,
     books: &LedgerQueries<'_>,
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<FileInspection, FileStoreError> {
@@ -83,14 +83,15 @@ pub(super) fn inspect_and_copy(
     };
     let hash = Rc::new(RefCell::new(Sha256::new()));
     let reader = HashingReader { from, copy, hash: Rc::clone(&hash), on_progress };
-    let source = ResolvingSource::new(open(BufReader::with_capacity(1 << 20, reader), rules)?, books.known);
+    let source =
+        AccountResolvingSource::new(open(BufReader::with_capacity(1 << 20, reader), rules)?, books.known);
     let mut source = ThrottledSource::new(source, books.commands);
     let checked = match outputs {
         Some((extract, texts, index)) => {
-            let extracting = ExtractWriter::new(source, extract, texts);
-            let mut indexing = IndexingSource::new(extracting, index).map_err(io_error_at(path))?;
+            let extracting = ParseCacheWriter::new(source, extract, texts);
+            let mut indexing = IndexWritingSource::new(extracting, index).map_err(io_error_at(path))?;
             let checked = validate_file(&mut indexing, &mut |_| {})?;
-            indexing.finish().and_then(ExtractWriter::finish).map_err(io_error_at(path))?;
+            indexing.finish().and_then(ParseCacheWriter::finish).map_err(io_error_at(path))?;
             checked
         }
         None => validate_file(&mut source, &mut |_| {})?,
@@ -130,10 +131,10 @@ fn build_registry_record(
         // The key is derived from the full name; the registry stores the name truncated to its limit.
         initiator: head.initiator[..head.initiator.floor_char_boundary(TEXT_BYTES_MAX)].to_owned(),
         format: checked.format.name().to_owned(),
-        content: if submission.only_new { content_of_new(content) } else { content },
+        content: if submission.only_new { new_payments_content_hash(content) } else { content },
         acceptance,
         items: checked.items,
-        sum: registry_total(checked),
+        sum: file_total_for_registry(checked),
         ledger: LedgerCode::new(checked.ledger),
         first_on: BusinessDate::new(first_on.number()),
         submitted_by: submission.by.to_owned(),
@@ -142,7 +143,7 @@ fn build_registry_record(
 }
 
 /// Returns a file's total as the registry records it.
-pub(super) fn registry_total(checked: &CheckedFile) -> Amount {
+pub(super) fn file_total_for_registry(checked: &CheckedFile) -> Amount {
     let sum = if checked.ledger == 0 { checked.sum.0 } else { checked.minor };
     Amount::new(if checked.requests_amount_due { 0 } else { sum })
 }
@@ -154,7 +155,7 @@ pub(super) fn format_totals(items: u64, sum: Amount, ledger: LedgerCode) -> Stri
 
 /// Derives the content hash for a submission of only the new payments in a file. Submitting the complete file
 /// under the same message id therefore counts as a different file.
-pub fn content_of_new(content: [u8; 32]) -> [u8; 32] {
+pub fn new_payments_content_hash(content: [u8; 32]) -> [u8; 32] {
     Sha256::new().chain_update(content).chain_update(b"only new payments").finalize().into()
 }
 

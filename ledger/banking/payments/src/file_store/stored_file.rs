@@ -1,23 +1,23 @@
 //! Operations on one stored file: executing it, reading it, and erasing or replicating its payer texts.
 
-use super::inspection::{format_totals, registry_total};
+use super::inspection::{file_total_for_registry, format_totals};
 use super::{
-    DUPLICATES_FILE, FileStoreError, LATE_ARRIVAL_FILE, SHARED_IDS_FILE, StoredFile, TOTALS_FILE,
+    DUPLICATES_FILE, FileStoreError, LATE_ARRIVAL_FILE, REPEATED_IDS_FILE, StoredFile, TOTALS_FILE,
     has_outcomes, io_error_at,
 };
-use crate::booking_dates::LateArrival;
+use crate::booking_dates::LateSubmission;
 use crate::check::validate_file;
-use crate::encrypted::{self, PaymentFilePart};
-use crate::extract::ExtractReader;
+use crate::encrypted::{self, StorePartWriter};
+use crate::extract::ParseCacheReader;
 use crate::item::{FileElement, ItemSource, PayerTexts, PaymentItem};
 use crate::item_outcomes::OutcomeFile;
 use crate::ledger::{PaymentLedger, known_accounts};
-use crate::legacy_accounts::ResolvingSource;
+use crate::legacy_accounts::AccountResolvingSource;
 use crate::open::open;
 use crate::reason::{FileError, Reason};
 use crate::run::{FileRun, RunError, RunResult, run};
-use crate::shared_ids::{DisambiguatingSource, RepeatedIdHashes};
-use crate::texts::{self, RecordWriter, TextNodes};
+use crate::shared_ids::{RepeatedIdHashes, RepeatedIdMarkingSource};
+use crate::texts::{self, RecordWriter, RemittanceNodes};
 use fen_book::payment_files::{BatchEntry, BatchFile, BatchProgress};
 use fen_book::{AccountId, LedgerCode};
 use fen_terms::Day;
@@ -45,7 +45,7 @@ impl StoredFile {
         let (mut entry, late_arrival) = (entry.clone(), self.late_arrival()?);
         loop {
             let known = |ids: &[AccountId]| known_accounts(books, ids);
-            let mut source = ResolvingSource::new(self.open_items()?, &known);
+            let mut source = AccountResolvingSource::new(self.open_items()?, &known);
             // The source itself marks duplicate items.
             let job = FileRun {
                 entry: &entry,
@@ -65,10 +65,10 @@ impl StoredFile {
         }
     }
 
-    fn late_arrival(&self) -> Result<Option<LateArrival>, FileStoreError> {
+    fn late_arrival(&self) -> Result<Option<LateSubmission>, FileStoreError> {
         let path = self.directory.join(LATE_ARRIVAL_FILE);
         match fs::read_to_string(&path) {
-            Ok(text) => LateArrival::parse(&text)
+            Ok(text) => LateSubmission::parse(&text)
                 .map(Some)
                 .ok_or_else(|| io_error_at(&path)(io::ErrorKind::InvalidData.into())),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -93,7 +93,11 @@ impl StoredFile {
         match fs::read_to_string(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let checked = validate_file(self.open_items()?.as_mut(), &mut |_| {})?;
-                Ok(format_totals(checked.items, registry_total(&checked), LedgerCode::new(checked.ledger)))
+                Ok(format_totals(
+                    checked.items,
+                    file_total_for_registry(&checked),
+                    LedgerCode::new(checked.ledger),
+                ))
             }
             read => read.map_err(io_error_at(&path)),
         }
@@ -104,7 +108,8 @@ impl StoredFile {
     /// # Errors
     /// Returns an error if the file cannot be read.
     pub fn open_items(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
-        let (source, ids) = (self.raw_source()?, self.read_repeated_id_hashes(SHARED_IDS_FILE)?);
+        let (source, ids) =
+            (self.open_cached_or_original()?, self.read_repeated_id_hashes(REPEATED_IDS_FILE)?);
         if ids.is_empty() {
             return Ok(source);
         }
@@ -113,10 +118,10 @@ impl StoredFile {
         } else {
             None
         };
-        Ok(Box::new(DisambiguatingSource::new(source, RepeatedIdHashes { names: ids, duplicates })))
+        Ok(Box::new(RepeatedIdMarkingSource::new(source, RepeatedIdHashes { names: ids, duplicates })))
     }
 
-    fn raw_source(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
+    fn open_cached_or_original(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
         let Ok(extract) = encrypted::read(&self.directory.join("extract")) else {
             return self.open_original_file();
         };
@@ -128,7 +133,7 @@ impl StoredFile {
                 }
             })
         };
-        Ok(Box::new(ExtractReader::new(BufReader::with_capacity(1 << 18, extract), file)))
+        Ok(Box::new(ParseCacheReader::new(BufReader::with_capacity(1 << 18, extract), file)))
     }
 
     pub(super) fn open_original_file(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
@@ -144,7 +149,7 @@ impl StoredFile {
     /// # Errors
     /// Returns an error if the extract cannot replace the copy of the file, or an I/O operation fails.
     pub fn erase_remittance_texts(&self, item: Option<&PaymentItem>) -> Result<bool, FileStoreError> {
-        if !self.verify_and_sync_extract(item)? {
+        if !self.verify_and_sync_parse_cache(item)? {
             return Ok(false);
         }
         let copy = self.directory.join("file");
@@ -168,7 +173,7 @@ impl StoredFile {
     ///
     /// # Errors
     /// Returns an error if the file cannot be read or an I/O operation fails.
-    pub(crate) fn rewrite_texts(
+    pub(crate) fn rewrite_remittance_texts(
         &self,
         texts: &mut dyn FnMut(&PaymentItem) -> Option<PayerTexts>,
     ) -> Result<(), FileStoreError> {
@@ -183,7 +188,7 @@ impl StoredFile {
         change: &mut dyn FnMut(&mut PaymentItem),
     ) -> Result<(), FileStoreError> {
         let path = self.directory.join(texts::FILE_NAMES[0]);
-        let part = PaymentFilePart::create(&path).map_err(io_error_at(&path))?;
+        let part = StorePartWriter::create(&path).map_err(io_error_at(&path))?;
         let mut recording = RecordWriter::new(part.clone());
         while let Some(mut record) = source.next_element()? {
             if let FileElement::Item(item) = &mut record {
@@ -199,7 +204,7 @@ impl StoredFile {
     ///
     /// # Errors
     /// Returns an error if the texts cannot be read or no node is reachable.
-    pub fn replicate_remittance_texts(&self, nodes: &dyn TextNodes) -> Result<Vec<String>, RunError> {
+    pub fn replicate_remittance_texts(&self, nodes: &dyn RemittanceNodes) -> Result<Vec<String>, RunError> {
         let shared = texts::replicate_texts(&self.directory, self.ids.key(), nodes)
             .map_err(io_error_at(&self.directory))?;
         Ok(shared?)
@@ -207,11 +212,11 @@ impl StoredFile {
 
     /// Verifies that the extract covers the entire file and syncs it to disk. Returns whether the file
     /// contains the requested item.
-    fn verify_and_sync_extract(&self, item: Option<&PaymentItem>) -> Result<bool, FileStoreError> {
+    fn verify_and_sync_parse_cache(&self, item: Option<&PaymentItem>) -> Result<bool, FileStoreError> {
         let path = self.directory.join("extract");
         let corrupt_extract = || Err(FileError::malformed("", "the file's extract is corrupt"));
         let file = encrypted::read(&path).map_err(io_error_at(&path))?;
-        let mut extract = ExtractReader::new(BufReader::with_capacity(1 << 18, file), corrupt_extract);
+        let mut extract = ParseCacheReader::new(BufReader::with_capacity(1 << 18, file), corrupt_extract);
         let mut is_known = item.is_none();
         while let Some(record) = extract.next_element()? {
             let FileElement::Item(known) = &record else { continue };

@@ -11,7 +11,9 @@
 //! on that item; a schema violation rejects the file.
 
 use super::namespace::format_for_namespace;
-use super::schema::{ContentModel, ElementLevel, ElementTag, PAIN_001_ROOT, PAIN_008_ROOT, SchemaVersion};
+use super::schema::{
+    ContentModel, ElementTag, OpenElementState, PAIN_001_ROOT, PAIN_008_ROOT, SchemaVersion,
+};
 use super::xml::{XmlFragment, XmlReader, XmlToken};
 use crate::item::{
     ControlSum, FileElement, FileHeader, ItemOperation, ItemSource, PayerTexts, PaymentBlock, PaymentDetails,
@@ -35,11 +37,11 @@ const NAME_CHARS_MAX: usize = 140;
 const REMITTANCE_LINES_MAX: usize = 64;
 
 /// The nesting depth of items: root, message, block.
-const ITEM_DEPTH: usize = 3;
+const ITEM_ELEMENT_DEPTH: usize = 3;
 
 /// Block-level values that apply to all items of the block.
 #[derive(Clone, Default, PartialEq, Debug)]
-struct BlockDefaults {
+struct PaymentBlockDefaults {
     account: Option<Result<u128, ItemError>>,
     on: Option<Day>,
     purpose: String,
@@ -51,7 +53,7 @@ struct BlockDefaults {
 
 /// The item's own values, collected while it is parsed.
 #[derive(Default)]
-struct ItemDraft {
+struct PartialPaymentItem {
     item: PaymentItem,
     account: Option<Result<u128, ItemError>>,
     purpose: String,
@@ -68,9 +70,9 @@ pub(super) struct ResumeState {
     format: PaymentFileFormat,
     prefix: String,
     names: Vec<String>,
-    levels: Vec<ElementLevel>,
+    levels: Vec<OpenElementState>,
     block: PaymentBlock,
-    block_defaults: BlockDefaults,
+    block_defaults: PaymentBlockDefaults,
 }
 
 /// A parser for `pain.001` and `pain.008`. See the module documentation.
@@ -78,7 +80,7 @@ pub struct PaymentInitiationParser<'a, R> {
     xml: XmlReader<R>,
     rules: &'a PaymentFileRules,
     format: PaymentFileFormat,
-    levels: Vec<ElementLevel>,
+    levels: Vec<OpenElementState>,
     /// The namespace prefix of the message, including its colon.
     prefix: String,
     /// The qualified names of the root, the message and its last block.
@@ -87,8 +89,8 @@ pub struct PaymentInitiationParser<'a, R> {
     owner: ElementTag,
     header: Option<Box<FileHeader>>,
     block: PaymentBlock,
-    block_defaults: BlockDefaults,
-    draft: Option<ItemDraft>,
+    block_defaults: PaymentBlockDefaults,
+    draft: Option<PartialPaymentItem>,
     /// Whether the current block has not been emitted yet because its own fields are still being read.
     is_block_pending: bool,
     is_in_block: bool,
@@ -128,13 +130,13 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             xml,
             rules,
             format,
-            levels: vec![ElementLevel::new(ContentModel::Sequence(parts), ElementTag::None)],
+            levels: vec![OpenElementState::new(ContentModel::Sequence(parts), ElementTag::None)],
             prefix,
             names,
             owner: ElementTag::None,
             header: None,
             block: PaymentBlock::default(),
-            block_defaults: BlockDefaults::default(),
+            block_defaults: PaymentBlockDefaults::default(),
             draft: None,
             is_block_pending: false,
             is_in_block: false,
@@ -146,7 +148,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     pub(super) fn resume_state(&self) -> Option<ResumeState> {
         let is_between_items = self.xml.has_ended()
             && self.xml.text().trim().is_empty()
-            && self.levels.len() == ITEM_DEPTH
+            && self.levels.len() == ITEM_ELEMENT_DEPTH
             && self.is_in_block
             && !self.is_block_pending;
         is_between_items.then(|| ResumeState {
@@ -197,7 +199,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             level.open(name, schema_version)
         };
         let mut part = part.map_err(|error| self.format_error(error.to_string()))?;
-        if let Some(ElementLevel { content: ContentModel::Any, tag, .. }) = self.levels.last()
+        if let Some(OpenElementState { content: ContentModel::Any, tag, .. }) = self.levels.last()
             && let Some(name) = self.xml.name().strip_prefix(self.prefix.as_str())
         {
             part.tag = tag.child_tag(name);
@@ -206,19 +208,20 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             return Err(self.format_error("unexpected text between elements"));
         }
         let depth = self.levels.len();
-        if depth < ITEM_DEPTH {
+        if depth < ITEM_ELEMENT_DEPTH {
             self.names.truncate(depth);
             self.names.push(self.xml.name().to_owned());
         }
-        self.levels.push(ElementLevel::new(part.content, part.tag));
+        self.levels.push(OpenElementState::new(part.content, part.tag));
         match part.tag {
             ElementTag::GroupHeader => self.header = Some(Box::default()),
             ElementTag::Block => {
-                (self.block, self.block_defaults) = (PaymentBlock::default(), BlockDefaults::default());
+                (self.block, self.block_defaults) =
+                    (PaymentBlock::default(), PaymentBlockDefaults::default());
                 (self.is_block_pending, self.is_in_block) = (true, true);
             }
             ElementTag::Item => {
-                (self.draft, self.owner) = (Some(ItemDraft::default()), ElementTag::None);
+                (self.draft, self.owner) = (Some(PartialPaymentItem::default()), ElementTag::None);
                 if let Some(draft) = &mut self.draft {
                     draft.item.is_instant = self.block_defaults.is_instant;
                     draft.texts.details.clone_from(&self.block_defaults.details);
@@ -227,7 +230,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                     return Ok(Some(FileElement::Block(Box::new(self.block.clone()))));
                 }
             }
-            ElementTag::Amount => self.on_amount_open(),
+            ElementTag::Amount => self.on_amount_start_tag(),
             ElementTag::Initiator
             | ElementTag::DebtorAccount
             | ElementTag::CreditorAccount
@@ -270,7 +273,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     /// Records the name of the current debtor or creditor. The contents of a party are not validated.
     fn record_party_name(&mut self) {
         let name: String = self.xml.text().trim().chars().take(NAME_CHARS_MAX).collect();
-        let is_debtor = matches!(self.levels.last(), Some(ElementLevel { tag: ElementTag::Debtor, .. }));
+        let is_debtor = matches!(self.levels.last(), Some(OpenElementState { tag: ElementTag::Debtor, .. }));
         match &mut self.draft {
             Some(draft) if is_debtor => draft.texts.debtor.name = name,
             Some(draft) => draft.texts.creditor.name = name,
@@ -282,14 +285,14 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
     fn record_payment_detail(&mut self, tag: ElementTag) {
         /// The maximum length of an identifier, in characters.
-        const ID_MAX: usize = 35;
+        const ID_CHARS_MAX: usize = 35;
         let details = match &mut self.draft {
             Some(draft) => &mut draft.texts.details,
             None => &mut self.block_defaults.details,
         };
         let (field, chars_max) = match tag {
-            ElementTag::MandateId => (&mut details.mandate_id, ID_MAX),
-            ElementTag::CreditorId => (&mut details.creditor_id, ID_MAX),
+            ElementTag::MandateId => (&mut details.mandate_id, ID_CHARS_MAX),
+            ElementTag::CreditorId => (&mut details.creditor_id, ID_CHARS_MAX),
             ElementTag::UltimateDebtorName => (&mut details.ultimate_debtor, NAME_CHARS_MAX),
             ElementTag::UltimateCreditorName => (&mut details.ultimate_creditor, NAME_CHARS_MAX),
             _ => return,
@@ -371,15 +374,18 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             ElementTag::BlockId => text.clone_into(&mut self.block.id),
             ElementTag::Method => self.handle_payment_method(text)?,
             ElementTag::OnDay | ElementTag::OnInstant => {
-                let day =
-                    if tag == ElementTag::OnDay { parse_date(text) } else { self.rules.day_of_instant(text) };
+                let day = if tag == ElementTag::OnDay {
+                    parse_date(text)
+                } else {
+                    self.rules.local_date_of_timestamp(text)
+                };
                 self.block_defaults.on = Some(day.ok_or_else(|| {
                     let mut error = self.format_error(format!("'{}' is not a date", excerpt(text)));
                     error.reason = Reason::DateInvalid;
                     error
                 })?);
             }
-            _ => self.item_leaf(tag, text),
+            _ => self.handle_item_leaf_element(tag, text),
         }
         Ok(())
     }
@@ -405,11 +411,14 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     }
 
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
-    fn item_leaf(&mut self, tag: ElementTag, text: &str) {
+    fn handle_item_leaf_element(&mut self, tag: ElementTag, text: &str) {
         match tag {
             ElementTag::Iban => {
-                let account = values::iban_account(text);
-                self.record_account(account.or_else(|error| values::lenient_iban(text).ok_or(error)), text);
+                let account = values::account_id_from_iban(text);
+                self.record_account(
+                    account.or_else(|error| values::lenient_iban_account_id(text).ok_or(error)),
+                    text,
+                );
             }
             ElementTag::AccountOther => {
                 let id = self.rules.id_for_name(text).ok_or_else(|| {
@@ -424,9 +433,11 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             ElementTag::Code if matches!(self.owner, ElementTag::Purpose | ElementTag::CategoryPurpose) => {
                 self.record_purpose(text);
             }
-            ElementTag::Code if self.owner == ElementTag::LocalInstrument => self.set_instant(text == "INST"),
+            ElementTag::Code if self.owner == ElementTag::LocalInstrument => {
+                self.set_instant_payment(text == "INST")
+            }
             ElementTag::Proprietary if self.owner == ElementTag::LocalInstrument => {
-                self.set_instant(false);
+                self.set_instant_payment(false);
                 // Community instruments such as CORE are not products, so the error is reported only for a
                 // loan that needs a product.
                 let product = self.rules.id_for_name(text).ok_or_else(|| {
@@ -450,7 +461,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     }
 
     /// Records whether the current item, or by default each item of the block, is an instant transfer.
-    fn set_instant(&mut self, is_instant: bool) {
+    fn set_instant_payment(&mut self, is_instant: bool) {
         match &mut self.draft {
             Some(draft) => draft.item.is_instant = is_instant,
             None => self.block_defaults.is_instant = is_instant,
@@ -493,7 +504,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
         }
     }
 
-    fn on_amount_open(&mut self) {
+    fn on_amount_start_tag(&mut self) {
         let currency = values::parse_currency(self.xml.attribute("Ccy").unwrap_or_default());
         let Some(draft) = &mut self.draft else { return };
         draft.item.ledger = currency.as_ref().map_or(0, |currency| currency.number());
@@ -505,8 +516,8 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     }
 
     /// Builds the item from its own values and those of its block.
-    fn finish(&self, draft: ItemDraft) -> PaymentItem {
-        let ItemDraft { mut item, account, purpose, product, loan_terms, mut texts, .. } = draft;
+    fn finish(&self, draft: PartialPaymentItem) -> PaymentItem {
+        let PartialPaymentItem { mut item, account, purpose, product, loan_terms, mut texts, .. } = draft;
         if let Some(error) = &self.block_defaults.error {
             item.record_error(error.clone());
         }
@@ -594,7 +605,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, XmlFragment<R>> {
     }
 }
 
-impl ItemDraft {
+impl PartialPaymentItem {
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
     fn apply_leaf_value(&mut self, tag: ElementTag, text: &str, rules: &PaymentFileRules) {
         match tag {

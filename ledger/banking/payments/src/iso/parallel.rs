@@ -24,7 +24,7 @@ const CONCURRENT_CHUNKS: usize = 4;
 
 /// The common suffix of the opening tags of items: the end of the name and the closing bracket.
 const ITEM_TAG_SUFFIX: &[u8] = b"TxInf>";
-const ITEM_NAMES: [&[u8]; 2] = [b"CdtTrfTxInf", b"DrctDbtTxInf"];
+const ITEM_ELEMENT_NAMES: [&[u8]; 2] = [b"CdtTrfTxInf", b"DrctDbtTxInf"];
 
 /// Splits a file into chunks at item boundaries.
 struct ChunkSplitter<R> {
@@ -72,7 +72,7 @@ fn find_item_start(bytes: &[u8]) -> Option<usize> {
         if let Some(begin) = begin.filter(|begin| name_end - begin < TAG_BYTES_MAX) {
             let name = &bytes[begin + 1..name_end];
             let local = name.iter().position(|byte| *byte == b':').map_or(name, |colon| &name[colon + 1..]);
-            if ITEM_NAMES.contains(&local) {
+            if ITEM_ELEMENT_NAMES.contains(&local) {
                 return Some(begin);
             }
         }
@@ -124,7 +124,7 @@ pub struct ParallelParser<'a, R> {
     /// The number of chunks to parse concurrently.
     parallelism: usize,
     /// Whether other work is competing for the CPUs.
-    is_shared: bool,
+    is_contended: bool,
     ready: VecDeque<FileElement>,
     sequential: Option<Box<dyn ItemSource + 'a>>,
     format: PaymentFileFormat,
@@ -166,7 +166,7 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
             items: 0,
             state,
             parallelism: CONCURRENT_CHUNKS,
-            is_shared: false,
+            is_contended: false,
             ready: VecDeque::new(),
             sequential: None,
             format,
@@ -185,7 +185,7 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
     /// Parses the next chunks.
     fn parse_next_chunks(&mut self) -> Result<(), FileError> {
         let Some(splitter) = &mut self.splitter else { return Ok(()) };
-        if self.is_shared {
+        if self.is_contended {
             self.parallelism = 1;
         }
         while self.pending_chunks.len() < self.parallelism {
@@ -270,8 +270,8 @@ impl<'a, R: Read + 'a> ItemSource for ParallelParser<'a, R> {
         self.format
     }
 
-    fn set_shared(&mut self, is_shared: bool) {
-        self.is_shared = is_shared;
+    fn set_cpu_contended(&mut self, is_contended: bool) {
+        self.is_contended = is_contended;
     }
 }
 

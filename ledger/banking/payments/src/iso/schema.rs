@@ -144,7 +144,7 @@ const fn repeated_element(
     ElementDecl { min, max, ..required(name, content, tag) }
 }
 
-const fn optional_since_latest(name: &'static str, content: ContentModel) -> ElementDecl {
+const fn optional_in_latest_version_only(name: &'static str, content: ContentModel) -> ElementDecl {
     ElementDecl { since: SchemaVersion::Latest, ..optional(name, content, ElementTag::None) }
 }
 
@@ -179,13 +179,13 @@ pub(super) const PAIN_008_ROOT: &[ElementDecl] =
 
 const CREDIT_TRANSFER_INITIATION: &[ElementDecl] = &[
     required("GrpHdr", Sequence(GROUP_HEADER), ElementTag::GroupHeader),
-    repeated_element("PmtInf", Sequence(TRANSFER_BLOCK), (1, UNBOUNDED), ElementTag::Block),
+    repeated_element("PmtInf", Sequence(CREDIT_TRANSFER_BLOCK_ELEMENTS), (1, UNBOUNDED), ElementTag::Block),
     since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
 ];
 
 const DIRECT_DEBIT_INITIATION: &[ElementDecl] = &[
     required("GrpHdr", Sequence(GROUP_HEADER), ElementTag::GroupHeader),
-    repeated_element("PmtInf", Sequence(DEBIT_BLOCK), (1, UNBOUNDED), ElementTag::Block),
+    repeated_element("PmtInf", Sequence(DIRECT_DEBIT_BLOCK_ELEMENTS), (1, UNBOUNDED), ElementTag::Block),
     since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
 ];
 
@@ -197,7 +197,7 @@ const GROUP_HEADER: &[ElementDecl] = &[
     optional("CtrlSum", Text(20), ElementTag::Sum),
     required("InitgPty", Sequence(PARTY_ELEMENTS), ElementTag::Initiator),
     ignored_element("FwdgAgt"),
-    optional_since_latest("InitnSrc", Any),
+    optional_in_latest_version_only("InitnSrc", Any),
 ];
 
 const AUTHORISATION_ELEMENTS: &[ElementDecl] =
@@ -206,39 +206,39 @@ const AUTHORISATION_ELEMENTS: &[ElementDecl] =
 const PARTY_ELEMENTS: &[ElementDecl] = &[
     optional("Nm", Text(140), ElementTag::PartyName),
     ignored_element("PstlAdr"),
-    optional("Id", Choice(PARTY_ID), ElementTag::None),
+    optional("Id", Choice(PARTY_ID_ELEMENTS), ElementTag::None),
     optional("CtryOfRes", Text(2), ElementTag::None),
     ignored_element("CtctDtls"),
 ];
 
-const PARTY_ID: &[ElementDecl] = &[
-    required("OrgId", Sequence(ORGANISATION_ID), ElementTag::None),
+const PARTY_ID_ELEMENTS: &[ElementDecl] = &[
+    required("OrgId", Sequence(ORGANISATION_ID_ELEMENTS), ElementTag::None),
     required("PrvtId", Any, ElementTag::None),
 ];
 
-const ORGANISATION_ID: &[ElementDecl] = &[
+const ORGANISATION_ID_ELEMENTS: &[ElementDecl] = &[
     first_version_only(optional("BICOrBEI", Text(11), ElementTag::PartyId)),
     since_second_version(optional("AnyBIC", Text(11), ElementTag::PartyId)),
     since_second_version(optional("LEI", Text(20), ElementTag::PartyId)),
-    repeated_element("Othr", Sequence(OTHER_PARTY_ID), (0, UNBOUNDED), ElementTag::None),
+    repeated_element("Othr", Sequence(GENERIC_PARTY_ID_ELEMENTS), (0, UNBOUNDED), ElementTag::None),
 ];
 
-const OTHER_PARTY_ID: &[ElementDecl] = &[
+const GENERIC_PARTY_ID_ELEMENTS: &[ElementDecl] = &[
     required("Id", Text(35), ElementTag::PartyId),
     ignored_element("SchmeNm"),
     optional("Issr", Text(35), ElementTag::None),
 ];
 
-const TRANSFER_BLOCK: &[ElementDecl] = &[
+const CREDIT_TRANSFER_BLOCK_ELEMENTS: &[ElementDecl] = &[
     required("PmtInfId", Text(35), ElementTag::BlockId),
     required("PmtMtd", Text(3), ElementTag::Method),
-    optional_since_latest("ReqdAdvcTp", Any),
+    optional_in_latest_version_only("ReqdAdvcTp", Any),
     optional("BtchBookg", Text(5), ElementTag::None),
     optional("NbOfTxs", Text(15), ElementTag::Count),
     optional("CtrlSum", Text(20), ElementTag::Sum),
-    optional("PmtTpInf", Sequence(TRANSFER_TYPE), ElementTag::None),
+    optional("PmtTpInf", Sequence(CREDIT_TRANSFER_TYPE_ELEMENTS), ElementTag::None),
     first_version_only(required("ReqdExctnDt", Text(DATE_CHARS_MAX), ElementTag::OnDay)),
-    since_second_version(required("ReqdExctnDt", Choice(DAY_OR_INSTANT), ElementTag::None)),
+    since_second_version(required("ReqdExctnDt", Choice(DATE_OR_DATE_TIME_ELEMENTS), ElementTag::None)),
     optional("PoolgAdjstmntDt", Text(DATE_CHARS_MAX), ElementTag::None),
     required("Dbtr", Any, ElementTag::Debtor),
     required("DbtrAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::DebtorAccount),
@@ -252,14 +252,14 @@ const TRANSFER_BLOCK: &[ElementDecl] = &[
     repeated_element("CdtTrfTxInf", Sequence(CREDIT_TRANSFER_TRANSACTION), (1, UNBOUNDED), ElementTag::Item),
 ];
 
-const DEBIT_BLOCK: &[ElementDecl] = &[
+const DIRECT_DEBIT_BLOCK_ELEMENTS: &[ElementDecl] = &[
     required("PmtInfId", Text(35), ElementTag::BlockId),
     required("PmtMtd", Text(2), ElementTag::Method),
-    optional_since_latest("ReqdAdvcTp", Any),
+    optional_in_latest_version_only("ReqdAdvcTp", Any),
     optional("BtchBookg", Text(5), ElementTag::None),
     optional("NbOfTxs", Text(15), ElementTag::Count),
     optional("CtrlSum", Text(20), ElementTag::Sum),
-    optional("PmtTpInf", Sequence(DEBIT_TYPE), ElementTag::None),
+    optional("PmtTpInf", Sequence(DIRECT_DEBIT_TYPE_ELEMENTS), ElementTag::None),
     required("ReqdColltnDt", Text(DATE_CHARS_MAX), ElementTag::OnDay),
     required("Cdtr", Any, ElementTag::Creditor),
     required("CdtrAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::CreditorAccount),
@@ -273,66 +273,69 @@ const DEBIT_BLOCK: &[ElementDecl] = &[
     repeated_element("DrctDbtTxInf", Sequence(DIRECT_DEBIT_TRANSACTION), (1, UNBOUNDED), ElementTag::Item),
 ];
 
-const DAY_OR_INSTANT: &[ElementDecl] = &[
+const DATE_OR_DATE_TIME_ELEMENTS: &[ElementDecl] = &[
     required("Dt", Text(DATE_CHARS_MAX), ElementTag::OnDay),
     required("DtTm", Text(40), ElementTag::OnInstant),
 ];
 
-const TRANSFER_TYPE: &[ElementDecl] = &[
+const CREDIT_TRANSFER_TYPE_ELEMENTS: &[ElementDecl] = &[
     optional("InstrPrty", Text(4), ElementTag::None),
     first_version_only(ignored_element("SvcLvl")),
     since_second_version(ignored_repeated_element("SvcLvl", UNBOUNDED)),
-    optional("LclInstrm", Choice(LONG_CODE), ElementTag::LocalInstrument),
-    optional("CtgyPurp", Choice(SHORT_CODE), ElementTag::CategoryPurpose),
+    optional("LclInstrm", Choice(LONG_CODE_CHOICE_ELEMENTS), ElementTag::LocalInstrument),
+    optional("CtgyPurp", Choice(SHORT_CODE_CHOICE_ELEMENTS), ElementTag::CategoryPurpose),
 ];
 
-const DEBIT_TYPE: &[ElementDecl] = &[
+const DIRECT_DEBIT_TYPE_ELEMENTS: &[ElementDecl] = &[
     optional("InstrPrty", Text(4), ElementTag::None),
     first_version_only(ignored_element("SvcLvl")),
     since_second_version(ignored_repeated_element("SvcLvl", UNBOUNDED)),
-    optional("LclInstrm", Choice(LONG_CODE), ElementTag::LocalInstrument),
+    optional("LclInstrm", Choice(LONG_CODE_CHOICE_ELEMENTS), ElementTag::LocalInstrument),
     optional("SeqTp", Text(4), ElementTag::None),
-    optional("CtgyPurp", Choice(SHORT_CODE), ElementTag::CategoryPurpose),
+    optional("CtgyPurp", Choice(SHORT_CODE_CHOICE_ELEMENTS), ElementTag::CategoryPurpose),
 ];
 
-const SHORT_CODE: &[ElementDecl] =
+const SHORT_CODE_CHOICE_ELEMENTS: &[ElementDecl] =
     &[required("Cd", Text(4), ElementTag::Code), required("Prtry", Text(35), ElementTag::Proprietary)];
 
-const LONG_CODE: &[ElementDecl] =
+const LONG_CODE_CHOICE_ELEMENTS: &[ElementDecl] =
     &[required("Cd", Text(35), ElementTag::Code), required("Prtry", Text(35), ElementTag::Proprietary)];
 
 const ACCOUNT_ELEMENTS: &[ElementDecl] = &[
-    ElementDecl { is_optional_in_latest: true, ..required("Id", Choice(ACCOUNT_ID), ElementTag::None) },
+    ElementDecl {
+        is_optional_in_latest: true,
+        ..required("Id", Choice(ACCOUNT_ID_ELEMENTS), ElementTag::None)
+    },
     ignored_element("Tp"),
     optional("Ccy", Text(3), ElementTag::None),
     optional("Nm", Text(70), ElementTag::None),
     since_second_version(ignored_element("Prxy")),
 ];
 
-const ACCOUNT_ID: &[ElementDecl] = &[
+const ACCOUNT_ID_ELEMENTS: &[ElementDecl] = &[
     required("IBAN", Text(34), ElementTag::Iban),
-    required("Othr", Sequence(OTHER_ACCOUNT_ID), ElementTag::None),
+    required("Othr", Sequence(GENERIC_ACCOUNT_ID_ELEMENTS), ElementTag::None),
 ];
 
-const OTHER_ACCOUNT_ID: &[ElementDecl] = &[
+const GENERIC_ACCOUNT_ID_ELEMENTS: &[ElementDecl] = &[
     required("Id", Text(34), ElementTag::AccountOther),
     ignored_element("SchmeNm"),
     optional("Issr", Text(35), ElementTag::None),
 ];
 
-const PAYMENT_ID: &[ElementDecl] = &[
+const PAYMENT_ID_ELEMENTS: &[ElementDecl] = &[
     optional("InstrId", Text(35), ElementTag::InstructionId),
     required("EndToEndId", Text(35), ElementTag::EndToEndId),
     since_second_version(optional("UETR", Text(36), ElementTag::None)),
 ];
 
 const CREDIT_TRANSFER_TRANSACTION: &[ElementDecl] = &[
-    required("PmtId", Sequence(PAYMENT_ID), ElementTag::None),
-    optional("PmtTpInf", Sequence(TRANSFER_TYPE), ElementTag::None),
+    required("PmtId", Sequence(PAYMENT_ID_ELEMENTS), ElementTag::None),
+    optional("PmtTpInf", Sequence(CREDIT_TRANSFER_TYPE_ELEMENTS), ElementTag::None),
     required("Amt", Choice(AMOUNT_ELEMENTS), ElementTag::None),
     ignored_element("XchgRateInf"),
     optional("ChrgBr", Text(4), ElementTag::None),
-    optional_since_latest("MndtRltdInf", Any),
+    optional_in_latest_version_only("MndtRltdInf", Any),
     ignored_element("ChqInstr"),
     optional("UltmtDbtr", Any, ElementTag::UltimateDebtor),
     ignored_element("IntrmyAgt1"),
@@ -348,7 +351,7 @@ const CREDIT_TRANSFER_TRANSACTION: &[ElementDecl] = &[
     optional("UltmtCdtr", Any, ElementTag::UltimateCreditor),
     ignored_repeated_element("InstrForCdtrAgt", UNBOUNDED),
     ignored_element("InstrForDbtrAgt"),
-    optional("Purp", Choice(SHORT_CODE), ElementTag::Purpose),
+    optional("Purp", Choice(SHORT_CODE_CHOICE_ELEMENTS), ElementTag::Purpose),
     ignored_repeated_element("RgltryRptg", 10),
     ignored_element("Tax"),
     ignored_repeated_element("RltdRmtInf", 10),
@@ -358,15 +361,15 @@ const CREDIT_TRANSFER_TRANSACTION: &[ElementDecl] = &[
 
 const AMOUNT_ELEMENTS: &[ElementDecl] = &[
     required("InstdAmt", Text(20), ElementTag::Amount),
-    required("EqvtAmt", Sequence(EQUIVALENT_AMOUNT), ElementTag::EquivalentAmount),
+    required("EqvtAmt", Sequence(EQUIVALENT_AMOUNT_ELEMENTS), ElementTag::EquivalentAmount),
 ];
 
-const EQUIVALENT_AMOUNT: &[ElementDecl] =
+const EQUIVALENT_AMOUNT_ELEMENTS: &[ElementDecl] =
     &[required("Amt", Text(20), ElementTag::Amount), required("CcyOfTrf", Text(3), ElementTag::None)];
 
 const DIRECT_DEBIT_TRANSACTION: &[ElementDecl] = &[
-    required("PmtId", Sequence(PAYMENT_ID), ElementTag::None),
-    optional("PmtTpInf", Sequence(DEBIT_TYPE), ElementTag::None),
+    required("PmtId", Sequence(PAYMENT_ID_ELEMENTS), ElementTag::None),
+    optional("PmtTpInf", Sequence(DIRECT_DEBIT_TYPE_ELEMENTS), ElementTag::None),
     required("InstdAmt", Text(20), ElementTag::Amount),
     optional("ChrgBr", Text(4), ElementTag::None),
     optional("DrctDbtTx", Any, ElementTag::DirectDebit),
@@ -377,7 +380,7 @@ const DIRECT_DEBIT_TRANSACTION: &[ElementDecl] = &[
     required("DbtrAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::DebtorAccount),
     optional("UltmtDbtr", Any, ElementTag::UltimateDebtor),
     optional("InstrForCdtrAgt", Text(140), ElementTag::None),
-    optional("Purp", Choice(SHORT_CODE), ElementTag::Purpose),
+    optional("Purp", Choice(SHORT_CODE_CHOICE_ELEMENTS), ElementTag::Purpose),
     ignored_repeated_element("RgltryRptg", 10),
     ignored_element("Tax"),
     ignored_repeated_element("RltdRmtInf", 10),
@@ -423,7 +426,7 @@ pub(super) enum SchemaError {
 
 /// The parser's position within an element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct ElementLevel {
+pub(super) struct OpenElementState {
     pub(super) content: ContentModel,
     pub(super) tag: ElementTag,
     /// The index of the next expected child.
@@ -432,7 +435,7 @@ pub(super) struct ElementLevel {
     count: u16,
 }
 
-impl ElementLevel {
+impl OpenElementState {
     pub(super) fn new(content: ContentModel, tag: ElementTag) -> Self {
         Self { content, tag, next: 0, count: 0 }
     }
@@ -451,7 +454,7 @@ impl ElementLevel {
         }
         let (mut index, mut count) = (self.next, self.count);
         while let Some(part) = parts.get(index) {
-            if part.name == name && is_defined_in(part, version) {
+            if part.name == name && is_in_schema_version(part, version) {
                 if count >= part.max {
                     return Err(SchemaError::TooMany { name: part.name, max: part.max });
                 }
@@ -484,11 +487,11 @@ impl ElementLevel {
     }
 }
 
-fn is_defined_in(part: &ElementDecl, version: SchemaVersion) -> bool {
+fn is_in_schema_version(part: &ElementDecl, version: SchemaVersion) -> bool {
     (part.since..=part.until).contains(&version)
 }
 
 fn min_occurs(part: &ElementDecl, version: SchemaVersion) -> u16 {
     let is_optional = part.is_optional_in_latest && version == SchemaVersion::Latest;
-    if is_optional || !is_defined_in(part, version) { 0 } else { part.min }
+    if is_optional || !is_in_schema_version(part, version) { 0 } else { part.min }
 }

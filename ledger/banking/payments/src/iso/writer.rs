@@ -79,7 +79,12 @@ impl<W: Write> XmlWriter<W> {
     ///
     /// # Errors
     /// Same as [`XmlWriter::start_message`].
-    pub fn raw_amount(&mut self, name: &str, sum: crate::item::ControlSum, ledger: u32) -> io::Result<()> {
+    pub fn write_unrounded_amount(
+        &mut self,
+        name: &str,
+        sum: crate::item::ControlSum,
+        ledger: u32,
+    ) -> io::Result<()> {
         self.write_indent()?;
         writeln!(self.out, "<{name} Ccy=\"{}\">{sum}</{name}>", crate::values::currency_code(ledger))
     }
@@ -114,9 +119,9 @@ impl<W: Write> XmlWriter<W> {
     }
 
     fn write_indent(&mut self) -> io::Result<()> {
-        const BLANKS: &str = "                                ";
-        let width = (self.open.len() + 1).min(BLANKS.len());
-        self.out.write_all(&BLANKS.as_bytes()[..width])
+        const INDENT_SPACES: &str = "                                ";
+        let width = (self.open.len() + 1).min(INDENT_SPACES.len());
+        self.out.write_all(&INDENT_SPACES.as_bytes()[..width])
     }
 }
 

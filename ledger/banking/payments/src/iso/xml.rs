@@ -136,7 +136,7 @@ impl<R: Read> XmlReader<R> {
             let step = match self.reader.read_event_into(&mut buffer) {
                 Ok(event) => {
                     let position = self.base.wrapping_add(self.reader.buffer_position());
-                    let mut state = EventState {
+                    let mut state = XmlEventState {
                         name: &mut self.name,
                         attributes: &mut self.attributes,
                         text: &mut self.text,
@@ -196,7 +196,7 @@ enum XmlError {
 }
 
 /// The parser state that an event updates.
-struct EventState<'a> {
+struct XmlEventState<'a> {
     name: &'a mut String,
     attributes: &'a mut Vec<(String, String)>,
     text: &'a mut String,
@@ -206,7 +206,7 @@ struct EventState<'a> {
     is_first: bool,
 }
 
-impl EventState<'_> {
+impl XmlEventState<'_> {
     fn handle_event(&mut self, event: Event<'_>) -> Result<Option<XmlToken>, XmlError> {
         match event {
             Event::Start(start) => {

@@ -88,10 +88,10 @@ fn find_in_ledger(
             let (position, item) = candidate;
             let Some(transfer) = transfer else {
                 // The first item with this id may have been rejected or omitted.
-                let is_shared = item
+                let is_contended = item
                     .id_in_file()
                     .is_some_and(|name| inspected.checked.shared_ids.contains(&hash_id(name)));
-                others.extend((is_shared && item.disambiguator.is_some()).then_some(candidate));
+                others.extend((is_contended && item.disambiguator.is_some()).then_some(candidate));
                 continue;
             };
             // A loan event is posted in parts, which differ from the item's amount.

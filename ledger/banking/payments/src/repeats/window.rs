@@ -4,28 +4,28 @@ use super::{DuplicateMatch, ItemReader, MatchConfidence, match_confidence};
 use crate::file_store::FileStore;
 use crate::item_outcomes::OutcomeFile;
 use crate::outcome::{IsoStatus, ItemOutcome};
-use crate::payment_index::{HashFilter, ITEMS_PER_RUN as WINDOW, IndexedPayment};
+use crate::payment_index::{HashFilter, ITEMS_PER_SORTED_RUN as WINDOW, IndexedPayment};
 use crate::run::RunError;
 use fen_book::payment_files::{BatchEntry, BatchFile};
 
 /// An id shared by more than this many payments to one payee identifies none of them. A different amount then
 /// means a different payment.
-const SHARED_ID_MAX: usize = 16;
+const PAYMENTS_SHARING_AN_ID_MAX: usize = 16;
 
 /// Maximum number of payments, identical except for their dates, that are examined for a matching date.
-const DATE_CANDIDATES_MAX: usize = 1_024;
+const DATE_MATCH_CANDIDATES_MAX: usize = 1_024;
 
 /// A set of slots, some of them taken. Each slot points to the next one that may be free.
 #[derive(Clone, Debug)]
-struct FreeSlots(Vec<usize>);
+struct UnmatchedItems(Vec<usize>);
 
-impl FreeSlots {
-    fn all_free(count: usize) -> Self {
+impl UnmatchedItems {
+    fn all_unmatched(count: usize) -> Self {
         Self((0..=count).collect())
     }
 
     /// Returns the first free slot at or after `from`, or the number of slots if there is none.
-    fn first_free_from(&mut self, from: usize) -> usize {
+    fn first_unmatched_from(&mut self, from: usize) -> usize {
         let mut slot = from.min(self.0.len() - 1);
         while self.0[slot] != slot {
             let next = self.0[slot];
@@ -36,22 +36,22 @@ impl FreeSlots {
         slot
     }
 
-    fn mark_taken(&mut self, slot: usize) {
+    fn mark_matched(&mut self, slot: usize) {
         self.0[slot] = slot + 1;
     }
 }
 
 /// A window of the new file's items, sorted by their matching key.
-pub(super) struct ItemMatchWindow {
+pub(super) struct DuplicateMatchWindow {
     pub(super) payments: Vec<IndexedPayment>,
     /// The items not matched yet, so that none is counted twice.
-    free: FreeSlots,
+    free: UnmatchedItems,
     /// The date of items that specify none.
     first_on: i32,
     filter: HashFilter,
 }
 
-impl ItemMatchWindow {
+impl DuplicateMatchWindow {
     pub(super) fn read(items: &mut ItemReader<'_>, file: &BatchFile) -> Result<Self, RunError> {
         let mut payments = Vec::new();
         while payments.len() < WINDOW
@@ -60,7 +60,7 @@ impl ItemMatchWindow {
             payments.push(IndexedPayment::from_item(&item, position, items.source.format()));
         }
         payments.sort_unstable();
-        let free = FreeSlots::all_free(payments.len());
+        let free = UnmatchedItems::all_unmatched(payments.len());
         let filter = HashFilter::from_hashes(payments.iter().map(|payment| payment.hash));
         Ok(Self { payments, free, first_on: file.first_on.get(), filter })
     }
@@ -116,7 +116,7 @@ impl ItemMatchWindow {
         &self,
         previous: &IndexedPayment,
         entry: &BatchEntry,
-        free: &mut FreeSlots,
+        free: &mut UnmatchedItems,
         has_same_amount: bool,
     ) -> Option<(MatchConfidence, usize)> {
         let min_amount = if has_same_amount { previous.amount } else { 0 };
@@ -127,14 +127,14 @@ impl ItemMatchWindow {
         };
         let count = self.payments[from..]
             .iter()
-            .take(SHARED_ID_MAX + 1)
+            .take(PAYMENTS_SHARING_AN_ID_MAX + 1)
             .take_while(|other| is_candidate(other))
             .count();
-        if !has_same_amount && count > SHARED_ID_MAX {
+        if !has_same_amount && count > PAYMENTS_SHARING_AN_ID_MAX {
             return None;
         }
-        let (mut slot, mut likely) = (free.first_free_from(from), None);
-        for _ in 0..DATE_CANDIDATES_MAX {
+        let (mut slot, mut likely) = (free.first_unmatched_from(from), None);
+        for _ in 0..DATE_MATCH_CANDIDATES_MAX {
             let Some(payment) = self.payments.get(slot).filter(|other| is_candidate(other)) else { break };
             let days = ((payment.on, self.first_on), (previous.on, entry.file.first_on.get()));
             match match_confidence(days, payment.amount == previous.amount) {
@@ -142,7 +142,7 @@ impl ItemMatchWindow {
                 Some(confidence) => likely = likely.or(Some((confidence, slot))),
                 None => {}
             }
-            slot = free.first_free_from(slot + 1);
+            slot = free.first_unmatched_from(slot + 1);
         }
         likely
     }
@@ -154,7 +154,7 @@ impl ItemMatchWindow {
         file_dir: &FileStore,
         entry: &BatchEntry,
         (previous, (confidence, slot)): (&IndexedPayment, (MatchConfidence, usize)),
-        (free, outcomes): (&mut FreeSlots, &mut Option<OutcomeFile>),
+        (free, outcomes): (&mut UnmatchedItems, &mut Option<OutcomeFile>),
         found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
     ) -> Result<bool, RunError> {
         if outcomes.is_none() {
@@ -162,7 +162,7 @@ impl ItemMatchWindow {
         }
         let Some(outcomes) = outcomes else { return Ok(false) };
         let (payment, outcome) = (&self.payments[slot], outcomes.get(previous.position.into())?);
-        let Some(is_paid) = payment_state(entry, &outcome) else { return Ok(true) };
+        let Some(is_paid) = earlier_payment_state(entry, &outcome) else { return Ok(true) };
         let duplicate = DuplicateMatch {
             position: payment.position.into(),
             is_changed: payment.amount != previous.amount,
@@ -171,9 +171,9 @@ impl ItemMatchWindow {
             earlier_amount: if outcome.moved > 0 { outcome.moved } else { previous.amount.into() },
             has_explicit_id: payment.has_id,
         };
-        free.mark_taken(slot);
+        free.mark_matched(slot);
         if confidence == MatchConfidence::Certain {
-            self.free.mark_taken(slot);
+            self.free.mark_matched(slot);
         }
         found(confidence, duplicate);
         Ok(true)
@@ -182,7 +182,7 @@ impl ItemMatchWindow {
 
 /// Returns `Some(true)` if an earlier file has paid an item, `Some(false)` if it will, and `None` if it never
 /// will.
-fn payment_state(entry: &BatchEntry, outcome: &ItemOutcome) -> Option<bool> {
+fn earlier_payment_state(entry: &BatchEntry, outcome: &ItemOutcome) -> Option<bool> {
     match outcome.status.iso_status() {
         IsoStatus::Settled | IsoStatus::Changed => Some(true),
         IsoStatus::Rejected => None,
@@ -196,13 +196,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slot_is_taken_only_once() {
-        let mut free = FreeSlots::all_free(4);
+    fn item_is_matched_only_once() {
+        let mut free = UnmatchedItems::all_unmatched(4);
         for slot in [1, 2, 0] {
-            free.mark_taken(slot);
+            free.mark_matched(slot);
         }
-        assert_eq!([0, 1, 3, 4].map(|from| free.first_free_from(from)), [3, 3, 3, 4]);
-        free.mark_taken(3);
-        assert_eq!(free.first_free_from(0), 4);
+        assert_eq!([0, 1, 3, 4].map(|from| free.first_unmatched_from(from)), [3, 3, 3, 4]);
+        free.mark_matched(3);
+        assert_eq!(free.first_unmatched_from(0), 4);
     }
 }

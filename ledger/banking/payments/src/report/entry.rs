@@ -124,7 +124,7 @@ fn related_party<W: Write>(
 
 /// Writes an account's `Id`: its IBAN if the payment specified it that way, otherwise its ledger id.
 pub(super) fn account_id<W: Write>(writer: &mut XmlWriter<W>, id: AccountId, name: &str) -> io::Result<()> {
-    if crate::values::iban_account(name) == Ok(id.get()) {
+    if crate::values::account_id_from_iban(name) == Ok(id.get()) {
         writer.write_nested_text(&["Id", "IBAN"], name)
     } else {
         writer.write_nested_text(&["Id", "Othr", "Id"], &format_id(id.get()))

@@ -8,13 +8,13 @@ use crate::outcome::{IsoStatus, ItemOutcome};
 use crate::plan::LOAN_ID_LABEL;
 use crate::reason::Reason;
 use crate::values::{currency_code, format_id, format_money};
-use fen_tabular::as_text_cell;
+use fen_tabular::escape_formula_cell;
 use serde_json::json;
 use std::io::Write;
 
 /// The output format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum LineFormat {
+pub enum OutcomeReportFormat {
     /// CSV with a header row.
     Csv,
     /// One JSON object per line.
@@ -31,9 +31,9 @@ pub fn write_item_outcomes(
     out: &mut impl Write,
     stored_file: &StoredFile,
     is_cancelled: bool,
-    format: LineFormat,
+    format: OutcomeReportFormat,
 ) -> Result<(), ReportError> {
-    if format == LineFormat::Csv {
+    if format == OutcomeReportFormat::Csv {
         out.write_all(CSV_HEADER.as_bytes())?;
     }
     let mut block = String::new();
@@ -41,13 +41,15 @@ pub fn write_item_outcomes(
         match element {
             ReportElement::Block(next) => block = next.id,
             ReportElement::Item(position, mut item, outcome) => {
-                if item.opens_unnamed_loan() && outcome.status.iso_status() == IsoStatus::Settled {
+                if item.opens_loan_without_id() && outcome.status.iso_status() == IsoStatus::Settled {
                     item.loan_id =
                         FileIds::derive_id(stored_file.ids.item_id(&item, position), LOAN_ID_LABEL);
                 }
                 match format {
-                    LineFormat::Csv => write_csv_row(out, position + 1, &block, &item, &outcome)?,
-                    LineFormat::Ndjson => write_ndjson_line(out, position + 1, &block, &item, &outcome)?,
+                    OutcomeReportFormat::Csv => write_csv_row(out, position + 1, &block, &item, &outcome)?,
+                    OutcomeReportFormat::Ndjson => {
+                        write_ndjson_line(out, position + 1, &block, &item, &outcome)?
+                    }
                 }
             }
         }
@@ -99,7 +101,7 @@ fn format_item_amount(item: &PaymentItem) -> String {
 
 /// Writes a cell, quoted if necessary. Text that a spreadsheet would interpret as a formula is escaped.
 fn write_csv_cell(out: &mut impl Write, text: &str) -> std::io::Result<()> {
-    let cell = as_text_cell(text);
+    let cell = escape_formula_cell(text);
     if cell.contains([',', '"', '\n', '\r']) {
         write!(out, "\"{}\"", cell.replace('"', "\"\""))
     } else {

@@ -89,7 +89,7 @@ impl<E> From<io::Error> for StatementError<E> {
 
 /// The count and sum of the debit or credit entries.
 #[derive(Clone, Copy, Default)]
-struct SideTotals {
+struct DebitOrCreditTotals {
     count: u64,
     sum: u128,
 }
@@ -122,7 +122,7 @@ pub fn write_with_context<E>(
     context: &mut StatementContext,
     pages: &mut StatementPageFetcher<'_, E>,
 ) -> Result<(), StatementError<E>> {
-    let (mut credits, mut debits) = (SideTotals::default(), SideTotals::default());
+    let (mut credits, mut debits) = (DebitOrCreditTotals::default(), DebitOrCreditTotals::default());
     let (mut iban, mut lookups) = (String::new(), 0);
     let scanned = for_each_entry(pages, u64::MAX, |line, credit, amount| {
         let side = if credit { &mut credits } else { &mut debits };
@@ -131,8 +131,8 @@ pub fn write_with_context<E>(
             lookups += 1;
             iban = context
                 .payment_details
-                .texts_for_line(line)
-                .map(|details| own_account(details, credit))
+                .remittance_for_statement_line(line)
+                .map(|details| own_account_name(details, credit))
                 .unwrap_or_default();
         }
         Ok(())
@@ -167,7 +167,7 @@ pub fn write_with_context<E>(
     }
     write_transaction_summary(&mut writer, (credits, debits), ledger)?;
     for_each_entry(pages, scanned.lines, |line, credit, amount| {
-        let details = context.payment_details.texts_for_line(line);
+        let details = context.payment_details.remittance_for_statement_line(line);
         write_statement_entry(&mut writer, line, (credit, amount, ledger), details.as_ref())
             .map_err(StatementError::from)
     })?;
@@ -179,7 +179,7 @@ pub fn write_with_context<E>(
 const IBAN_LOOKUPS_MAX: u32 = 64;
 
 /// Returns the account's name as specified by the other party to the payment.
-fn own_account(details: RemittanceInfo, is_credit: bool) -> String {
+fn own_account_name(details: RemittanceInfo, is_credit: bool) -> String {
     let texts = details.texts;
     if is_credit { texts.creditor.account } else { texts.debtor.account }
 }
@@ -277,7 +277,7 @@ fn write_balance<W: Write>(
 
 fn write_transaction_summary<W: Write>(
     writer: &mut XmlWriter<W>,
-    (credits, debits): (SideTotals, SideTotals),
+    (credits, debits): (DebitOrCreditTotals, DebitOrCreditTotals),
     ledger: u32,
 ) -> io::Result<()> {
     let money = |sum| crate::values::format_money(sum, ledger);

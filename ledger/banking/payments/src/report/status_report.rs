@@ -218,7 +218,7 @@ fn write_item_status<W: Write>(
     if let Some(status_reason) = outcome.status.reason() {
         let info = match &item.error {
             Some(error) => error.message.to_string(),
-            None if is_partial(outcome) => partial_collection_info(item, outcome),
+            None if is_partial_collection(outcome) => partial_collection_info(item, outcome),
             None => outcome.status.name().to_owned(),
         };
         write_status_reason(writer, status_reason.code(), &info)?;
@@ -232,7 +232,7 @@ fn write_item_status<W: Write>(
 }
 
 /// Returns whether less than the requested amount was collected.
-fn is_partial(outcome: &ItemOutcome) -> bool {
+fn is_partial_collection(outcome: &ItemOutcome) -> bool {
     matches!(outcome.status, ItemStatus::Short | ItemStatus::Partly) && outcome.moved > 0
 }
 
@@ -259,13 +259,13 @@ fn write_amounts<W: Write>(
         return Ok(());
     }
     writer.open("OrgnlTxRef")?;
-    if is_partial(outcome) {
+    if is_partial_collection(outcome) {
         writer.write_amount_element("IntrBkSttlmAmt", outcome.moved, item.ledger)?;
     }
     writer.open("Amt")?;
     if requested == 0 && item.amount != AMOUNT_DUE_SENTINEL {
         // Echo the amount as written, even if it is invalid.
-        writer.raw_amount("InstdAmt", item.declared_amount, item.ledger)?;
+        writer.write_unrounded_amount("InstdAmt", item.declared_amount, item.ledger)?;
     } else {
         writer.write_amount_element("InstdAmt", requested, item.ledger)?;
     }

@@ -4,10 +4,10 @@
 //! **Invariants.** Each attempt's id is derived from the item id, the date and the attempt number, so a
 //! restarted run can query the loan for the amounts that earlier attempts collected.
 
-use super::{RunContext, RunError, SentItem};
+use super::{InFlightItem, RunContext, RunError};
 use crate::ids::FileIds;
 use crate::item::AMOUNT_DUE_SENTINEL;
-use crate::ledger::{ItemCommands, PaymentLedger};
+use crate::ledger::{ItemEventBatch, PaymentLedger};
 use crate::outcome::{IsoStatus, ItemOutcome, ItemStatus};
 use fen_book::Timestamp;
 use fen_book::loan::status::LoanStatus;
@@ -17,13 +17,13 @@ use fen_terms::Day;
 /// concurrently.
 const COLLECTION_ATTEMPTS_MAX: u32 = 3;
 
-fn attempt_id(item: u128, on: Day, attempt: u32) -> u128 {
+fn collection_attempt_id(item: u128, on: Day, attempt: u32) -> u128 {
     FileIds::derive_id(item, &format!("{on} {attempt}"))
 }
 
 /// Returns whether a loan event is a collection attempt for an item on a given date.
-pub(crate) fn is_attempt(event: u128, item: u128, on: Day) -> bool {
-    (0..COLLECTION_ATTEMPTS_MAX).any(|attempt| attempt_id(item, on, attempt) == event)
+pub(crate) fn is_collection_attempt(event: u128, item: u128, on: Day) -> bool {
+    (0..COLLECTION_ATTEMPTS_MAX).any(|attempt| collection_attempt_id(item, on, attempt) == event)
 }
 
 /// Returns whether a status means insufficient funds. An id that has already failed had insufficient funds on
@@ -37,7 +37,10 @@ pub(crate) fn is_insufficient_funds(status: ItemStatus) -> bool {
 impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     /// Collects the available funds for an underfunded repayment, using ids specific to today. Amounts
     /// collected earlier under such ids are read from the loan.
-    pub(crate) fn collect_available_funds(&mut self, sent_item: &SentItem) -> Result<ItemOutcome, RunError> {
+    pub(crate) fn collect_available_funds(
+        &mut self,
+        sent_item: &InFlightItem,
+    ) -> Result<ItemOutcome, RunError> {
         let rule = self.job.rules.collect;
         let (item, today) = (&sent_item.item, self.planner.today);
         let (ids, last) = self.collection_attempt_ids(sent_item);
@@ -79,7 +82,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     /// until nothing is due.
     fn collect_full_amount_due(
         &mut self,
-        sent_item: &SentItem,
+        sent_item: &InFlightItem,
         ids: &[(Day, u128)],
         last: Day,
     ) -> Result<ItemOutcome, RunError> {
@@ -98,7 +101,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
                 break;
             }
             let operation = self.planner.loan_command(item, *id, AMOUNT_DUE_SENTINEL);
-            let outcomes = self.books.send(Vec::new(), ItemCommands::Orders(vec![operation]))?()?;
+            let outcomes = self.books.send(Vec::new(), ItemEventBatch::Orders(vec![operation]))?()?;
             let outcome = outcomes.first().expect("a reply has one result per event");
             let status = outcome.status;
             if status == ItemStatus::Loan(LoanStatus::AmountMustNotBeZero.number()) {
@@ -121,7 +124,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     }
 
     /// Returns the ids of all collection attempts for an item, each with its date, and the last retry date.
-    fn collection_attempt_ids(&self, sent_item: &SentItem) -> (Vec<(Day, u128)>, Day) {
+    fn collection_attempt_ids(&self, sent_item: &InFlightItem) -> (Vec<(Day, u128)>, Day) {
         let today = self.planner.today;
         let first_day = self.first_attempt_day(sent_item.item.on).min(today);
         let retries = 0..self.job.rules.collect.retry_days;
@@ -134,7 +137,8 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         while let Some(on) = day {
             if on <= last || on == today {
                 ids.extend(
-                    (0..COLLECTION_ATTEMPTS_MAX).map(|attempt| (on, attempt_id(sent_item.id, on, attempt))),
+                    (0..COLLECTION_ATTEMPTS_MAX)
+                        .map(|attempt| (on, collection_attempt_id(sent_item.id, on, attempt))),
                 );
             }
             day = if on < last { on.plus_days(1) } else { Some(today) };
@@ -174,7 +178,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     /// Attempts to collect the shortfall, or the available funds.
     fn attempt_collection(
         &mut self,
-        sent_item: &SentItem,
+        sent_item: &InFlightItem,
         id: u128,
         shortfall: u128,
         allows_partial: bool,
@@ -186,7 +190,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
             return Ok(CollectionAttemptResult::NoFunds);
         }
         let operation = self.planner.loan_command(&sent_item.item, id, amount);
-        let outcomes = self.books.send(Vec::new(), ItemCommands::Orders(vec![operation]))?()?;
+        let outcomes = self.books.send(Vec::new(), ItemEventBatch::Orders(vec![operation]))?()?;
         let outcome = outcomes.first().expect("a reply has one result per event");
         let status = outcome.status;
         Ok(if status.iso_status() == IsoStatus::Settled {

@@ -8,7 +8,7 @@
 //! located by trying each directory, starting with the one that matched last.
 
 use super::{FILE_NAMES, RecordWriter, build_text_index, upper_half};
-use crate::encrypted::{self, PaymentFilePart};
+use crate::encrypted::{self, StorePartWriter};
 use crate::ids::FileIds;
 use crate::item::{FileElement, PaymentFileFormat};
 use data_encoding::HEXLOWER;
@@ -36,15 +36,15 @@ pub struct RegistrationSummary {
 
 /// Returns the upper half shared by the keys of these directories, which distinguishes them from payment
 /// files.
-fn key_prefix() -> u64 {
+fn instruction_key_prefix() -> u64 {
     /// An input to the derivation of stored keys, which must not change.
-    const KEY_SEED: &str = "as they were given";
-    upper_half(FileIds::new(INITIATING_PARTY, KEY_SEED).key())
+    const KEY_DERIVATION_SEED: &str = "as they were given";
+    upper_half(FileIds::new(INITIATING_PARTY, KEY_DERIVATION_SEED).key())
 }
 
 /// Returns whether a key belongs to a directory of instruction texts.
 pub(crate) fn is_instruction_key(key: u128) -> bool {
-    upper_half(key) == key_prefix()
+    upper_half(key) == instruction_key_prefix()
 }
 
 /// Writes the texts of instructions while their file is being read.
@@ -53,8 +53,8 @@ pub(crate) struct InstructionTextWriter {
     root: PathBuf,
     /// A temporary directory, removed unless it is renamed into place.
     draft: TempDir,
-    part: PaymentFilePart,
-    writer: RecordWriter<PaymentFilePart>,
+    part: StorePartWriter,
+    writer: RecordWriter<StorePartWriter>,
     items: u64,
 }
 
@@ -63,7 +63,7 @@ impl InstructionTextWriter {
     pub(crate) fn begin(root: &Path) -> io::Result<Self> {
         fs::create_dir_all(root)?;
         let draft = tempfile::Builder::new().prefix("given-").tempdir_in(root)?;
-        let part = PaymentFilePart::create(&draft.path().join(FILE_NAMES[0]))?;
+        let part = StorePartWriter::create(&draft.path().join(FILE_NAMES[0]))?;
         let writer = RecordWriter::new(part.clone());
         Ok(Self { root: root.to_owned(), draft, part, writer, items: 0 })
     }
@@ -89,7 +89,7 @@ impl InstructionTextWriter {
         let content: [u8; 32] = hash.finalize().into();
         let hash_prefix =
             content.iter().take(8).fold(0, |hash_prefix: u128, byte| hash_prefix << 8 | u128::from(*byte));
-        let key = u128::from(key_prefix()) << 64 | hash_prefix;
+        let key = u128::from(instruction_key_prefix()) << 64 | hash_prefix;
         build_text_index(draft, FileIds::from_key(key))?;
         let directory = self.root.join(format!("{key:032x}-{}", HEXLOWER.encode(&content[..4])));
         if directory.exists() {

@@ -1,9 +1,9 @@
 //! Looks up the remittance texts of any payment, first in local files and then on the cluster's nodes.
 
 use super::instructions::is_instruction_key;
-use super::nodes::open_on_nodes;
-use super::store::FileTextStore;
-use super::{HAS_LOANS_MARKER_FILE, RemittanceInfo, TextNodes, upper_half};
+use super::nodes::open_remote_text_store;
+use super::store::FileRemittanceStore;
+use super::{HAS_LOANS_MARKER_FILE, RemittanceInfo, RemittanceNodes, upper_half};
 use crate::ids::FileIds;
 use crate::item::PaymentItem;
 use fen_ledger::{StatementLine, loan_posting};
@@ -23,11 +23,11 @@ const OPEN_STORES_MAX: usize = 64;
 pub struct RemittanceStore {
     /// The directory of each file, by key.
     directories: HashMap<u128, PathBuf>,
-    nodes: Option<Arc<dyn TextNodes>>,
+    nodes: Option<Arc<dyn RemittanceNodes>>,
     /// The files whose texts are on the nodes. Loaded on the first lookup of a file that is not local.
     on_nodes: Option<HashSet<u128>>,
     /// The open stores, most recently used first. Statements tend to list a file's payments consecutively.
-    open: Vec<(u128, Option<FileTextStore>)>,
+    open: Vec<(u128, Option<FileRemittanceStore>)>,
     /// The files with loans, with the last match first. Loaded on the first loan lookup.
     with_loans: Option<Vec<u128>>,
     /// The files of standing instruction texts, with the last match first. Loaded on first use.
@@ -51,25 +51,25 @@ impl RemittanceStore {
 
     /// Adds the nodes of a cluster as a source.
     #[must_use]
-    pub fn with_nodes(self, nodes: Option<Arc<dyn TextNodes>>) -> Self {
+    pub fn with_nodes(self, nodes: Option<Arc<dyn RemittanceNodes>>) -> Self {
         Self { nodes, ..self }
     }
 
     /// Returns the texts of a statement line, or `None` if it is not from a known file or was erased.
-    pub fn texts_for_line(&mut self, line: &StatementLine) -> Option<RemittanceInfo> {
+    pub fn remittance_for_statement_line(&mut self, line: &StatementLine) -> Option<RemittanceInfo> {
         let transfer = &line.transfer;
         // Plain payments carry their file's key, whereas loan postings carry the loan id.
         if loan_posting(transfer).is_some() {
-            return self.for_loan_posting(line);
+            return self.remittance_for_loan_posting(line);
         }
         let (key, id) = (transfer.user_data_128, transfer.id.get());
-        (key != 0 && self.file_has_texts(key))
+        (key != 0 && self.file_has_remittance_texts(key))
             .then(|| self.with_text_store(key, |store| store.find_texts(id)))?
     }
 
     /// Returns the texts of a loan posting. An event's first posting has the event's id, which identifies the
     /// item. Its other postings have bank-generated ids.
-    fn for_loan_posting(&mut self, line: &StatementLine) -> Option<RemittanceInfo> {
+    fn remittance_for_loan_posting(&mut self, line: &StatementLine) -> Option<RemittanceInfo> {
         let transfer = &line.transfer;
         let (id, loan, timestamp) = (transfer.id.get(), transfer.user_data_128, transfer.timestamp.get());
         if upper_half(id) == u64::MAX {
@@ -83,7 +83,7 @@ impl RemittanceStore {
         let found = with_loans.iter().enumerate().find_map(|(index, key)| {
             let info = self.with_text_store(*key, |store| match store.find_texts(id)? {
                 Some(info) => Ok(Some(info)),
-                None => store.find_collected(id, loan, day),
+                None => store.find_texts_for_collection(id, loan, day),
             });
             Some((index, info?))
         });
@@ -97,7 +97,7 @@ impl RemittanceStore {
     }
 
     /// Returns the texts with which a standing instruction was created.
-    pub fn texts_for_instruction(&mut self, name: &str) -> Option<RemittanceInfo> {
+    pub fn remittance_for_instruction(&mut self, name: &str) -> Option<RemittanceInfo> {
         let instruction = PaymentItem { end_to_end_id: name.to_owned(), ..PaymentItem::default() };
         let mut instruction_files =
             self.instruction_files.take().unwrap_or_else(|| self.instruction_file_keys());
@@ -129,7 +129,7 @@ impl RemittanceStore {
 
     /// Returns whether a file has texts, so that other values in the same field are skipped without a
     /// request.
-    pub(super) fn file_has_texts(&mut self, key: u128) -> bool {
+    pub(super) fn file_has_remittance_texts(&mut self, key: u128) -> bool {
         if self.directories.contains_key(&key) {
             return true;
         }
@@ -141,7 +141,7 @@ impl RemittanceStore {
     pub(super) fn with_text_store<T>(
         &mut self,
         key: u128,
-        find: impl FnOnce(&mut FileTextStore) -> std::io::Result<Option<T>>,
+        find: impl FnOnce(&mut FileRemittanceStore) -> std::io::Result<Option<T>>,
     ) -> Option<T> {
         let index = self.open.iter().position(|(open_key, _)| *open_key == key);
         let (_, mut store) = match index {
@@ -154,10 +154,12 @@ impl RemittanceStore {
         found
     }
 
-    fn open_store(&self, key: u128) -> Option<FileTextStore> {
+    fn open_store(&self, key: u128) -> Option<FileRemittanceStore> {
         let file_ids = FileIds::from_key(key);
-        let local =
-            self.directories.get(&key).and_then(|directory| FileTextStore::open(directory, file_ids).ok());
-        local.or_else(|| open_on_nodes(self.nodes.as_ref()?, file_ids))
+        let local = self
+            .directories
+            .get(&key)
+            .and_then(|directory| FileRemittanceStore::open(directory, file_ids).ok());
+        local.or_else(|| open_remote_text_store(self.nodes.as_ref()?, file_ids))
     }
 }

@@ -1,6 +1,6 @@
 //! Reads a part of a file's texts from the nodes of a cluster.
 
-use fen_connection::TextNodes;
+use fen_connection::RemittanceNodes;
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::io;
@@ -12,15 +12,15 @@ const CACHED_PAGES_MAX: usize = 32;
 
 /// A byte range of a file's data on the nodes.
 #[derive(Debug)]
-pub(super) struct NodeTextPart {
-    pub(super) nodes: Arc<dyn TextNodes>,
+pub(super) struct RemoteRemittanceRange {
+    pub(super) nodes: Arc<dyn RemittanceNodes>,
     pub(super) key: u128,
     pub(super) from: u64,
     pub(super) to: u64,
     pub(super) pages: RefCell<HashMap<u64, Vec<u8>>>,
 }
 
-impl NodeTextPart {
+impl RemoteRemittanceRange {
     pub(super) fn size(&self) -> u64 {
         self.to - self.from
     }

@@ -3,13 +3,13 @@
 //! Nodes store opaque bytes under a file's key. The bytes are the two files of its store concatenated,
 //! followed by the length of the first. They are read in pages.
 
-use super::node_part::NodeTextPart;
-use super::store::{ByteSource, FileTextStore};
+use super::node_part::RemoteRemittanceRange;
+use super::store::{ByteSource, FileRemittanceStore};
 use super::{FILE_NAMES, HAS_LOANS_MARKER_FILE};
 use crate::encrypted;
 use crate::ids::FileIds;
 use crate::ledger::LedgerError;
-use fen_connection::{TextNodes, TextsChunk};
+use fen_connection::{RemittanceChunk, RemittanceNodes};
 use std::cell::RefCell;
 use std::fs;
 use std::io::{self, BufReader, Read};
@@ -26,7 +26,7 @@ const REPLICATED_MARKER: &str = "texts.shared";
 pub(crate) fn replicate_texts(
     directory: &Path,
     key: u128,
-    nodes: &dyn TextNodes,
+    nodes: &dyn RemittanceNodes,
 ) -> io::Result<Result<Vec<String>, LedgerError>> {
     let [texts, index] = FILE_NAMES.map(|name| directory.join(name));
     if directory.join(REPLICATED_MARKER).exists() || !texts.exists() || !index.exists() {
@@ -47,7 +47,7 @@ pub(crate) fn replicate_texts(
         }
         let next = offset + content.len() as u64;
         let has_loans = directory.join(HAS_LOANS_MARKER_FILE).exists();
-        match nodes.store(TextsChunk { key, has_loans, offset, content, size }) {
+        match nodes.store(RemittanceChunk { key, has_loans, offset, content, size }) {
             Ok(failed_nodes) => missing = failed_nodes,
             Err(error) => return Ok(Err(error.into())),
         }
@@ -61,14 +61,15 @@ pub(crate) fn replicate_texts(
 
 /// Erases the texts of a file, or of one of its payments, on all nodes. Returns the unreachable nodes and
 /// whether any texts existed.
-pub(crate) fn erase_on_nodes(
-    nodes: &Arc<dyn TextNodes>,
+pub(crate) fn erase_texts_on_nodes(
+    nodes: &Arc<dyn RemittanceNodes>,
     file_ids: FileIds,
     payment: Option<u128>,
 ) -> Result<(Vec<String>, bool), LedgerError> {
     let exists = nodes.read(file_ids.key(), 0, 0)?.1 > 0;
     let Some(payment) = payment else { return Ok((nodes.erase(file_ids.key(), None)?, exists)) };
-    let spans = open_on_nodes(nodes, file_ids).map(|store| store.text_byte_ranges(payment)).transpose();
+    let spans =
+        open_remote_text_store(nodes, file_ids).map(|store| store.text_byte_ranges(payment)).transpose();
     let (spans, mut missing) = (spans.map_err(LedgerError::ReadTexts)?.unwrap_or_default(), Vec::new());
     for span in &spans {
         missing.extend(nodes.erase(file_ids.key(), Some(*span))?);
@@ -79,12 +80,25 @@ pub(crate) fn erase_on_nodes(
 }
 
 /// Opens a file's store from the copy on the nodes.
-pub(super) fn open_on_nodes(nodes: &Arc<dyn TextNodes>, file_ids: FileIds) -> Option<FileTextStore> {
+pub(super) fn open_remote_text_store(
+    nodes: &Arc<dyn RemittanceNodes>,
+    file_ids: FileIds,
+) -> Option<FileRemittanceStore> {
     let key = file_ids.key();
     let (_, size) = nodes.read(key, 0, 0).ok()?;
     let (tail, _) = nodes.read(key, size.checked_sub(8)?, 8).ok()?;
     let length = u64::from_le_bytes(tail.try_into().ok()?);
-    let part = |from, to| NodeTextPart { nodes: Arc::clone(nodes), key, from, to, pages: RefCell::default() };
+    let part = |from, to| RemoteRemittanceRange {
+        nodes: Arc::clone(nodes),
+        key,
+        from,
+        to,
+        pages: RefCell::default(),
+    };
     let parts = [part(0, length), part(length, size - 8)];
-    if length > size - 8 { None } else { FileTextStore::new(parts.map(ByteSource::Nodes), file_ids).ok() }
+    if length > size - 8 {
+        None
+    } else {
+        FileRemittanceStore::new(parts.map(ByteSource::Nodes), file_ids).ok()
+    }
 }

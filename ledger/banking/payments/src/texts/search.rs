@@ -5,8 +5,10 @@
 //! takes a few hundredths of a second.
 
 use super::lookup::RemittanceStore;
-use super::store::{FileTextStore, OffsetReader};
-use super::{RemittanceInfo, TAG_BLOCK, TextRecord, decode_record, decode_record_length, try_read_exact};
+use super::store::{FileRemittanceStore, OffsetReader};
+use super::{
+    RemittanceInfo, RemittanceRecord, TAG_BLOCK, decode_record, decode_record_length, try_read_exact,
+};
 use regex::bytes::{Regex, RegexBuilder};
 use std::io::{self, BufReader, Read as _};
 
@@ -29,12 +31,12 @@ impl SearchTerms {
     }
 
     /// Returns a bitmask of the terms that occur in `bytes`.
-    fn match_mask(&self, bytes: &[u8]) -> u32 {
+    fn matched_terms_mask(&self, bytes: &[u8]) -> u32 {
         let bit = |(index, pattern): (usize, &Regex)| u32::from(pattern.is_match(bytes)) << index;
         self.0.iter().enumerate().map(bit).sum()
     }
 
-    fn full_mask(&self) -> u32 {
+    fn all_terms_mask(&self) -> u32 {
         (1 << self.0.len()) - 1
     }
 }
@@ -73,7 +75,7 @@ impl RemittanceStore {
                 results.next = Some(SearchCursor { key: *key, offset });
                 break;
             }
-            if !self.file_has_texts(*key) {
+            if !self.file_has_remittance_texts(*key) {
                 continue;
             }
             // Skip a file whose texts cannot be read, as statements do.
@@ -89,7 +91,7 @@ impl RemittanceStore {
     }
 }
 
-impl FileTextStore {
+impl FileRemittanceStore {
     /// Scans records from an offset. Returns the offset at which it stopped, or `None` at the end.
     fn scan_records(
         &mut self,
@@ -111,11 +113,11 @@ impl FileTextStore {
             }
             bytes.resize(decode_record_length(header)?, 0);
             records.read_exact(&mut bytes)?;
-            let matched = terms.match_mask(&bytes);
+            let matched = terms.matched_terms_mask(&bytes);
             if bytes.first() == Some(&TAG_BLOCK) {
                 block_matches = matched;
-            } else if matched | block_matches == terms.full_mask()
-                && let Some(TextRecord::Item(item)) = decode_record(&bytes)
+            } else if matched | block_matches == terms.all_terms_mask()
+                && let Some(RemittanceRecord::Item(item)) = decode_record(&bytes)
             {
                 items.push(item);
             }

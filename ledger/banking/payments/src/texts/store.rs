@@ -1,14 +1,14 @@
 //! Lookups in the texts of one payment file, stored locally or on cluster nodes.
 
-use super::node_part::NodeTextPart;
+use super::node_part::RemoteRemittanceRange;
 use super::{
-    ENTRY_BYTES, FILE_NAMES, ItemRecord, RUN_ENTRIES, RemittanceInfo, TextRecord, decode_record,
-    decode_record_length, first_record_offset, loan_index_key, try_read_exact, upper_half,
+    ENTRIES_PER_SORTED_RUN, ENTRY_BYTES, FILE_NAMES, ItemRecord, RemittanceInfo, RemittanceRecord,
+    decode_record, decode_record_length, first_record_offset, loan_index_key, try_read_exact, upper_half,
 };
 use crate::encrypted;
 use crate::ids::FileIds;
 use crate::item::Party;
-use crate::run::is_attempt;
+use crate::run::is_collection_attempt;
 use fen_encryption::FileContent;
 use fen_terms::Day;
 use std::io::{self, Read};
@@ -18,7 +18,7 @@ use std::path::Path;
 #[derive(Debug)]
 pub(super) enum ByteSource {
     File(FileContent),
-    Nodes(NodeTextPart),
+    Nodes(RemoteRemittanceRange),
 }
 
 impl ByteSource {
@@ -50,7 +50,7 @@ impl Read for OffsetReader<'_> {
 
 /// One file's text store, opened for lookups.
 #[derive(Debug)]
-pub(crate) struct FileTextStore {
+pub(crate) struct FileRemittanceStore {
     pub(super) texts: ByteSource,
     index: ByteSource,
     pub(super) file_ids: FileIds,
@@ -62,7 +62,7 @@ pub(crate) struct FileTextStore {
     block: Option<(u64, RemittanceInfo)>,
 }
 
-impl FileTextStore {
+impl FileRemittanceStore {
     /// Opens the store of a local file.
     pub(crate) fn open(directory: &Path, file_ids: FileIds) -> io::Result<Self> {
         let [texts, index] = FILE_NAMES.map(|name| encrypted::open(&directory.join(name)));
@@ -84,16 +84,16 @@ impl FileTextStore {
 
     /// Looks up the texts of a loan repayment that was collected in parts or after its requested date. The
     /// collecting event's id is derived from the item id and the date.
-    pub(super) fn find_collected(
+    pub(super) fn find_texts_for_collection(
         &mut self,
         event: u128,
         loan: u128,
         on: Day,
     ) -> io::Result<Option<RemittanceInfo>> {
         for offset in self.record_offsets(upper_half(loan_index_key(self.file_ids, loan)))? {
-            if let Some((TextRecord::Item(item), _)) = self.read(offset)?
+            if let Some((RemittanceRecord::Item(item), _)) = self.read(offset)?
                 && item.loan == loan
-                && is_attempt(event, item.id(self.file_ids), on)
+                && is_collection_attempt(event, item.id(self.file_ids), on)
             {
                 return self.merge_block_texts(item).map(Some);
             }
@@ -134,8 +134,8 @@ impl FileTextStore {
     fn read_block_at(&mut self, offset: u64) -> io::Result<Option<&RemittanceInfo>> {
         if self.block.as_ref().is_none_or(|(cached_offset, _)| *cached_offset != offset) {
             self.block = match self.read(offset)? {
-                Some((TextRecord::Block(block), _)) => Some((offset, block)),
-                Some((TextRecord::Item(_), _)) | None => None,
+                Some((RemittanceRecord::Block(block), _)) => Some((offset, block)),
+                Some((RemittanceRecord::Item(_), _)) | None => None,
             };
         }
         Ok(self.block.as_ref().map(|(_, block)| block))
@@ -144,10 +144,10 @@ impl FileTextStore {
     /// Returns the item record at an offset if it has the requested id. Skips a block record.
     fn matching_item_at(&mut self, offset: u64, payment_id: u128) -> io::Result<Option<ItemRecord>> {
         let mut read = self.read(offset)?;
-        if let Some((TextRecord::Block(_), end)) = read {
+        if let Some((RemittanceRecord::Block(_), end)) = read {
             read = self.read(end)?;
         }
-        let Some((TextRecord::Item(item), end)) = read else { return Ok(None) };
+        let Some((RemittanceRecord::Item(item), end)) = read else { return Ok(None) };
         if item.id(self.file_ids) != payment_id {
             return Ok(None);
         }
@@ -157,7 +157,7 @@ impl FileTextStore {
 
     /// Reads the record at an offset and returns it with its end offset. Returns `None` if no record starts
     /// there or it was erased.
-    fn read(&self, offset: u64) -> io::Result<Option<(TextRecord, u64)>> {
+    fn read(&self, offset: u64) -> io::Result<Option<(RemittanceRecord, u64)>> {
         let mut header = [0; 8];
         if !try_read_exact(&mut OffsetReader(&self.texts, offset), &mut header)? {
             return Ok(None);
@@ -178,7 +178,7 @@ impl FileTextStore {
         let mut offsets = Vec::new();
         let mut first_offset = 0;
         while first_offset < entries {
-            let end = entries.min(first_offset + RUN_ENTRIES as u64);
+            let end = entries.min(first_offset + ENTRIES_PER_SORTED_RUN as u64);
             let (mut low, mut high) = (first_offset, end);
             while low < high {
                 let middle = low.midpoint(high);
@@ -211,10 +211,10 @@ impl FileTextStore {
         let mut spans = Vec::new();
         for offset in self.record_offsets(upper_half(payment_id))? {
             let is_match = match self.read(offset)? {
-                Some((TextRecord::Item(item), _)) => {
-                    [item.id(self.file_ids), item.first_id(self.file_ids)].contains(&payment_id)
+                Some((RemittanceRecord::Item(item), _)) => {
+                    [item.id(self.file_ids), item.first_payment_id(self.file_ids)].contains(&payment_id)
                 }
-                Some((TextRecord::Block(_), _)) => false,
+                Some((RemittanceRecord::Block(_), _)) => false,
                 None => true,
             };
             let mut header = [0; 8];
@@ -230,7 +230,7 @@ impl FileTextStore {
 /// Overwrites a payment's texts. Returns whether the file contains the payment, even if it was already
 /// erased.
 pub(crate) fn erase_payment_texts(directory: &Path, file_ids: FileIds, payment_id: u128) -> io::Result<bool> {
-    let spans = FileTextStore::open(directory, file_ids)?.text_byte_ranges(payment_id)?;
+    let spans = FileRemittanceStore::open(directory, file_ids)?.text_byte_ranges(payment_id)?;
     for (offset, size) in &spans {
         encrypted::erase_range(&directory.join(FILE_NAMES[0]), *offset, *size)?;
     }

@@ -89,7 +89,7 @@ fn instant_transfers_ignore_the_weekend_and_the_cut_off() {
 }
 
 #[test]
-fn status_report_has_the_version_of_its_file_or_of_the_rules() {
+fn status_report_version_follows_the_file_unless_configured() {
     for (format, rules, expected) in [
         ("pain.001.001.03", "", "03"),
         ("pain.001.001.09", "", "10"),

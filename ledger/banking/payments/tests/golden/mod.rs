@@ -14,7 +14,8 @@ use fen_book::{
 use fen_ledger::{Statement, StatementLine};
 use fen_payments::file_store::{FileStore, Submission};
 use fen_payments::ledger::{
-    BatchLimits, ItemCommands, ItemOutcomes, LedgerError, LoanCollections, PaymentLedger, PendingOutcomes,
+    BatchLimits, ItemEventBatch, ItemOutcomes, LedgerError, LoanCollectionState, PaymentLedger,
+    PendingOutcomes,
 };
 use fen_payments::outcome::ItemStatus;
 use fen_payments::reason::{FileError, Reason};
@@ -27,22 +28,22 @@ use std::cell::RefCell;
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 
-const SECOND: u64 = 1_000_000_000;
+const NANOSECONDS_PER_SECOND: u64 = 1_000_000_000;
 
 /// 09:00 on 2 March 2026.
-const OPENS_AT: u64 = 1_772_442_000 * SECOND;
+const START_TIMESTAMP: u64 = 1_772_442_000 * NANOSECONDS_PER_SECOND;
 
-const CREATED: &str = "2026-03-02T09:00:00Z";
+const REPORT_CREATION_TIME: &str = "2026-03-02T09:00:00Z";
 
-const WRONG_REPLY: &str = "the reply type must match the command type";
+const REPLY_MISMATCH_MESSAGE: &str = "the reply type must match the command type";
 
 /// A bare `Book` without a surrounding ledger.
-struct InMemoryBooks(RefCell<Book>);
+struct InMemoryLedger(RefCell<Book>);
 
-impl InMemoryBooks {
+impl InMemoryLedger {
     fn apply(&self, command: &Command<'_>) -> Reply {
         let mut book = self.0.borrow_mut();
-        let timestamp = Timestamp::new(book.clock().get().max(OPENS_AT) + SECOND);
+        let timestamp = Timestamp::new(book.clock().get().max(START_TIMESTAMP) + NANOSECONDS_PER_SECOND);
         book.apply(command, timestamp, &Prefetch::empty())
     }
 }
@@ -53,14 +54,14 @@ fn convert_outcomes<S>(outcomes: Vec<Outcome<S>>, status: impl Fn(S) -> ItemStat
     outcomes.into_iter().map(convert_outcome).collect()
 }
 
-impl PaymentLedger for InMemoryBooks {
+impl PaymentLedger for InMemoryLedger {
     fn business_date(&self) -> Result<Option<BusinessDate>, LedgerError> {
         Ok(self.0.borrow().loans().business_date())
     }
 
     fn registry(&self, order: &BatchOrder) -> Result<BatchReply, LedgerError> {
         let Reply::Batch(reply) = self.apply(&Command::Batch(&order.encode())) else {
-            unreachable!("{WRONG_REPLY}")
+            unreachable!("{REPLY_MISMATCH_MESSAGE}")
         };
         Ok(reply)
     }
@@ -77,34 +78,36 @@ impl PaymentLedger for InMemoryBooks {
         BatchLimits { transfers: 100, orders: 100, chain: 100, in_flight: 3 }
     }
 
-    fn send(&self, openings: Vec<Account>, work: ItemCommands) -> Result<PendingOutcomes<'_>, LedgerError> {
+    fn send(&self, openings: Vec<Account>, work: ItemEventBatch) -> Result<PendingOutcomes<'_>, LedgerError> {
         if !openings.is_empty() {
             self.apply(&Command::CreateAccounts(&openings));
         }
         let results = match work {
-            ItemCommands::Transfers(events) => {
+            ItemEventBatch::Transfers(events) => {
                 let reply = self.apply(&Command::CreateTransfers(&events));
-                let Reply::Transfers(outcomes) = reply else { unreachable!("{WRONG_REPLY}") };
+                let Reply::Transfers(outcomes) = reply else { unreachable!("{REPLY_MISMATCH_MESSAGE}") };
                 convert_outcomes(outcomes, ItemStatus::Transfer)
             }
-            ItemCommands::Orders(orders) => {
+            ItemEventBatch::Orders(orders) => {
                 let reply = self.apply(&Command::Loans(&LoanCommand::Orders(orders).encode()));
-                let Reply::Loans(LoanReply::Orders(outcomes)) = reply else { unreachable!("{WRONG_REPLY}") };
+                let Reply::Loans(LoanReply::Orders(outcomes)) = reply else {
+                    unreachable!("{REPLY_MISMATCH_MESSAGE}")
+                };
                 convert_outcomes(outcomes, |status| ItemStatus::Loan(status.number()))
             }
         };
         Ok(Box::new(move || Ok(results)))
     }
 
-    fn executed_at(&self, ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
+    fn execution_timestamps(&self, ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
         let book = self.0.borrow();
         let find_transfer =
             |id: &u128| book.tail().find(TransferId::new(*id)).filter(|record| record.is_transfer());
         Ok(ids.iter().map(|id| find_transfer(id).map(|record| record.timestamp)).collect())
     }
 
-    fn collected(&self, _loan: u128, events: &[u128]) -> Result<LoanCollections, LedgerError> {
-        Ok(LoanCollections { amounts: vec![None; events.len()], is_in_full_only: false })
+    fn collected(&self, _loan: u128, events: &[u128]) -> Result<LoanCollectionState, LedgerError> {
+        Ok(LoanCollectionState { amounts: vec![None; events.len()], is_in_full_only: false })
     }
 
     fn available(&self, _account: u128, _loan: u128) -> Result<Option<u128>, LedgerError> {
@@ -123,8 +126,8 @@ fn account(id: u128, flags: AccountFlags) -> Account {
 }
 
 /// Returns a bank on its first day, with a treasury, a borrower's account and a customer with ten yuan.
-fn bank() -> InMemoryBooks {
-    let bank = InMemoryBooks(RefCell::new(Book::new()));
+fn bank() -> InMemoryLedger {
+    let bank = InMemoryLedger(RefCell::new(Book::new()));
     let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
     bank.apply(&Command::CreateAccounts(&[
         account(9, AccountFlags::NONE),
@@ -182,11 +185,11 @@ fn file_responses_match_golden_files() {
     stored.execute(&bank, &entry, today, &mut |_| {}).unwrap();
     let entry = bank.batches(None).unwrap().remove(0);
     let mut out = Vec::new();
-    status_report::write(&mut out, &entry, &stored, CREATED).unwrap();
+    status_report::write(&mut out, &entry, &stored, REPORT_CREATION_TIME).unwrap();
     assert_golden("payments.pain.002.xml", &out);
     for (name, format) in [
-        ("payments.outcomes.csv", lines::LineFormat::Csv),
-        ("payments.outcomes.ndjson", lines::LineFormat::Ndjson),
+        ("payments.outcomes.csv", lines::OutcomeReportFormat::Csv),
+        ("payments.outcomes.ndjson", lines::OutcomeReportFormat::Ndjson),
     ] {
         let mut out = Vec::new();
         lines::write_item_outcomes(&mut out, &stored, false, format).unwrap();
@@ -210,7 +213,7 @@ fn rejection_report_matches_golden_file() {
         (&header, format),
         &PaymentFileRules::default(),
         &error,
-        CREATED,
+        REPORT_CREATION_TIME,
     )
     .unwrap();
     assert_golden("refused.pain.002.xml", &out);
@@ -258,17 +261,23 @@ fn statements_and_notifications_match_golden_files() {
                 Some(_) => (second.clone(), None),
             }))
         };
-        statement::write(&mut out, &StatementRequest { kind, days, created: CREATED }, &mut pages).unwrap();
+        statement::write(
+            &mut out,
+            &StatementRequest { kind, days, created: REPORT_CREATION_TIME },
+            &mut pages,
+        )
+        .unwrap();
         assert_golden(name, &out);
     }
     let mut missing_account = |_: Option<&str>| Ok::<_, Infallible>(None);
-    let request = StatementRequest { kind: StatementMessageType::Statement, days, created: CREATED };
+    let request =
+        StatementRequest { kind: StatementMessageType::Statement, days, created: REPORT_CREATION_TIME };
     let error = statement::write(&mut Vec::new(), &request, &mut missing_account).unwrap_err();
     assert!(matches!(error, StatementError::NotFound));
 }
 
 #[test]
-fn started_day_is_registered_by_the_next_process() {
+fn interrupted_standing_instruction_run_resumes_and_pays_once() {
     let (bank, dir, rules) = (bank(), tempfile::tempdir().unwrap(), PaymentFileRules::default());
     let day = |text: &str| BusinessDate::new(Day::parse(text).unwrap().number());
     let instruction = Instruction {
@@ -291,8 +300,14 @@ fn started_day_is_registered_by_the_next_process() {
     // The second store is on another machine and recreates the last day's file.
     let stores = ["here", "there"].map(|name| FileStore::new(dir.path().join(name)));
     for (store, expected_files) in stores.iter().zip([2, 1]) {
-        let next = standing::register_due_files(&bank, store, &mut store.payer_texts(), (&rules, ""), today)
-            .unwrap();
+        let next = standing::register_due_instruction_files(
+            &bank,
+            store,
+            &mut store.payer_texts(),
+            (&rules, ""),
+            today,
+        )
+        .unwrap();
         assert_eq!(next, Day::parse("2026-03-03"));
         let entries = bank.batches(None).unwrap();
         assert_eq!(entries.len(), 2);

@@ -49,22 +49,22 @@ const CURRENCY_SYMBOLS: [(&str, &[&str]); 34] = [
 ];
 
 /// Trailing markers for credits and for debits, in upper case.
-const CREDIT_MARKS: [&str; 5] = ["CR.", "CR", "C", "H", "贷"];
-const DEBIT_MARKS: [&str; 6] = ["DR.", "DR", "DB", "D", "S", "借"];
+const CREDIT_SUFFIXES: [&str; 5] = ["CR.", "CR", "C", "H", "贷"];
+const DEBIT_SUFFIXES: [&str; 6] = ["DR.", "DR", "DB", "D", "S", "借"];
 
 /// All minus characters that typesetters and spreadsheets use.
 const MINUS_SIGNS: [char; 7] = ['-', '\u{2212}', '\u{2013}', '\u{2010}', '\u{2011}', '\u{2012}', '\u{fe63}'];
 
 /// The direction given by a credit or debit marker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum SignMark {
+pub(super) enum CreditDebitSuffix {
     Credit,
     Debit,
 }
 
 /// A currency code or symbol next to an amount.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum CurrencyMark<'t> {
+enum CurrencyAffix<'t> {
     Code(&'t str),
     Symbol(&'static [&'static str]),
 }
@@ -75,14 +75,14 @@ pub(super) struct AmountParts<'t> {
     /// The digits and their separators.
     pub(super) number: &'t str,
     /// CR or DR.
-    pub(super) mark: Option<SignMark>,
+    pub(super) mark: Option<CreditDebitSuffix>,
     minuses: u8,
     pluses: u8,
-    currency: Option<CurrencyMark<'t>>,
+    currency: Option<CurrencyAffix<'t>>,
 }
 
 /// Converts full-width characters, as used in Chinese and Japanese spreadsheets, to their standard forms.
-pub(super) fn normalize_width(text: &str) -> Cow<'_, str> {
+pub(super) fn to_half_width(text: &str) -> Cow<'_, str> {
     if text.is_ascii() {
         return Cow::Borrowed(text);
     }
@@ -110,7 +110,7 @@ impl<'t> AmountParts<'t> {
         }
         while affixes.take_sign()
             || affixes.take_parentheses()
-            || affixes.take_mark()
+            || affixes.take_credit_debit_suffix()
             || affixes.take_currency()
         {
             affixes.number = affixes.number.trim();
@@ -122,8 +122,10 @@ impl<'t> AmountParts<'t> {
     /// conflicts with CR.
     pub(super) fn is_negative(&self) -> Result<bool, AmountErrorKind> {
         match (self.minuses, self.pluses, self.mark) {
-            (0, 0 | 1, None | Some(SignMark::Credit)) => Ok(false),
-            (0, 0, Some(SignMark::Debit)) | (1, 0, None | Some(SignMark::Debit)) => Ok(true),
+            (0, 0 | 1, None | Some(CreditDebitSuffix::Credit)) => Ok(false),
+            (0, 0, Some(CreditDebitSuffix::Debit)) | (1, 0, None | Some(CreditDebitSuffix::Debit)) => {
+                Ok(true)
+            }
             _ => Err(AmountErrorKind::MultipleSigns),
         }
     }
@@ -132,8 +134,8 @@ impl<'t> AmountParts<'t> {
     pub(super) fn matches_currency(&self, code: &str) -> bool {
         match self.currency {
             None => true,
-            Some(CurrencyMark::Code(letters)) => letters.eq_ignore_ascii_case(code),
-            Some(CurrencyMark::Symbol(codes)) => codes.contains(&code),
+            Some(CurrencyAffix::Code(letters)) => letters.eq_ignore_ascii_case(code),
+            Some(CurrencyAffix::Symbol(codes)) => codes.contains(&code),
         }
     }
 
@@ -163,12 +165,12 @@ impl<'t> AmountParts<'t> {
         inner.is_some()
     }
 
-    fn take_mark(&mut self) -> bool {
+    fn take_credit_debit_suffix(&mut self) -> bool {
         if self.mark.is_some() {
             return false;
         }
-        let marks = CREDIT_MARKS.map(|affix| (affix, SignMark::Credit)).into_iter();
-        for (affix, mark) in marks.chain(DEBIT_MARKS.map(|affix| (affix, SignMark::Debit))) {
+        let marks = CREDIT_SUFFIXES.map(|affix| (affix, CreditDebitSuffix::Credit)).into_iter();
+        for (affix, mark) in marks.chain(DEBIT_SUFFIXES.map(|affix| (affix, CreditDebitSuffix::Debit))) {
             let Some(rest) =
                 strip_suffix_ignore_case(self.number, affix).filter(|rest| ends_in_non_letter(rest))
             else {
@@ -190,7 +192,7 @@ impl<'t> AmountParts<'t> {
                 .or_else(|| strip_suffix_ignore_case(self.number, symbol));
             if let Some(rest) = rest.filter(|rest| !starts_or_ends_with_letter(rest)) {
                 self.number = rest;
-                self.currency = Some(CurrencyMark::Symbol(codes));
+                self.currency = Some(CurrencyAffix::Symbol(codes));
                 return true;
             }
         }
@@ -200,7 +202,7 @@ impl<'t> AmountParts<'t> {
         for (code, rest) in prefix.into_iter().chain(end) {
             if code.bytes().all(|byte| byte.is_ascii_alphabetic()) && !starts_or_ends_with_letter(rest) {
                 self.number = rest;
-                self.currency = Some(CurrencyMark::Code(code));
+                self.currency = Some(CurrencyAffix::Code(code));
                 return true;
             }
         }
@@ -226,13 +228,15 @@ fn ends_in_non_letter(text: &str) -> bool {
 /// Detects the remainder of a longer word, such as `NaN`, which is not an amount.
 fn starts_or_ends_with_letter(text: &str) -> bool {
     let is_letter = |character: char| character.is_alphabetic();
-    text.is_empty() || text.starts_with(is_letter) || text.ends_with(is_letter) && !ends_in_mark(text)
+    text.is_empty()
+        || text.starts_with(is_letter)
+        || text.ends_with(is_letter) && !ends_in_credit_debit_suffix(text)
 }
 
 /// Matches forms such as `12.50 USD DR` and `USD 12.50 DR`.
-fn ends_in_mark(text: &str) -> bool {
-    CREDIT_MARKS
+fn ends_in_credit_debit_suffix(text: &str) -> bool {
+    CREDIT_SUFFIXES
         .iter()
-        .chain(&DEBIT_MARKS)
+        .chain(&DEBIT_SUFFIXES)
         .any(|affix| strip_suffix_ignore_case(text, affix).is_some_and(ends_in_non_letter))
 }

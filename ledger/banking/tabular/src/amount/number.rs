@@ -1,7 +1,7 @@
 //! Parses the digits of an amount and decides which separators group thousands and which one marks the
 //! decimals.
 
-use super::{AmountErrorKind, AmountFormat, MINOR_MAX, SeparatorName};
+use super::{AMOUNT_MINOR_UNITS_MAX, AmountErrorKind, AmountFormat, SeparatorName};
 
 /// The digits and separators of an amount, without sign and currency.
 #[derive(Debug)]
@@ -80,7 +80,7 @@ impl<'t> ParsedNumber<'t> {
         {
             return Err(AmountErrorKind::MisplacedDecimalSeparator(SeparatorName(decimal)));
         }
-        self.check_groups(groups)?;
+        self.check_digit_grouping(groups)?;
         self.digits_to_minor_units(decimals, format.decimals)
     }
 
@@ -104,7 +104,7 @@ impl<'t> ParsedNumber<'t> {
     }
 
     /// Checks for groups of three digits, or Indian-style groups of two before the last.
-    fn check_groups(&self, groups: &[(char, usize)]) -> Result<(), AmountErrorKind> {
+    fn check_digit_grouping(&self, groups: &[(char, usize)]) -> Result<(), AmountErrorKind> {
         let Some(((separator, last), before)) = groups.split_last() else { return Ok(()) };
         let is_uniform = before.iter().all(|(other, _)| other == separator);
         let in_threes = before.iter().all(|(_, digits)| *digits == 3);
@@ -124,7 +124,7 @@ impl<'t> ParsedNumber<'t> {
         let mut minor = 0_i128;
         let mut push = |digit: u8| {
             minor = minor * 10 + i128::from(digit);
-            if minor > MINOR_MAX { Err(AmountErrorKind::TooLarge) } else { Ok(()) }
+            if minor > AMOUNT_MINOR_UNITS_MAX { Err(AmountErrorKind::TooLarge) } else { Ok(()) }
         };
         for (index, digit) in digits.enumerate() {
             if index < count - surplus {

@@ -1,6 +1,6 @@
 //! Infers a file's decimal separator from all of its amounts.
 
-use super::affix::{AmountParts, normalize_width};
+use super::affix::{AmountParts, to_half_width};
 use super::number::ParsedNumber;
 
 /// The separators used by a file's amounts.
@@ -23,7 +23,7 @@ impl Separators {
     /// Normalises a number to a decimal point and no thousands separators. Returns `None` if it does not use
     /// these separators.
     pub fn normalize_number(self, text: &str) -> Option<String> {
-        let text = normalize_width(text);
+        let text = to_half_width(text);
         let (integer_part, fraction) = text.trim().split_once(self.decimal).unwrap_or((text.trim(), ""));
         let digits = integer_part.trim_start_matches(['-', '+']);
         let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
@@ -57,7 +57,7 @@ impl SeparatorDetector {
         if self.point.is_some() && self.comma.is_some() {
             return;
         }
-        let narrow = normalize_width(text);
+        let narrow = to_half_width(text);
         let Ok(affixes) = AmountParts::parse(&narrow) else { return };
         let Ok(number) = ParsedNumber::parse(affixes.number) else { return };
         let example = match number.infer_decimal_separator() {

@@ -8,7 +8,7 @@ use csv::{ReaderBuilder, StringRecord};
 const CANDIDATE_DELIMITERS: [u8; 4] = [b';', b'\t', b'|', b','];
 
 /// The number of rows examined. Title sections are shorter than this.
-const ROWS_MAX: usize = 64;
+const SAMPLED_ROWS_MAX: usize = 64;
 
 /// The detected layout of a file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -22,7 +22,7 @@ pub(super) struct TableLayout {
 }
 
 pub(super) fn detect_layout(head: &[u8], config: &TableConfig) -> TableLayout {
-    if let Some((delimiter, skipped)) = separator_line(head) {
+    if let Some((delimiter, skipped)) = parse_delimiter_hint_line(head) {
         let rows = read_leading_rows(&head[skipped..], delimiter, config.quote);
         let (header, _) = find_header_row(&rows, config);
         return TableLayout { delimiter, skipped_bytes: skipped, header_index: header };
@@ -58,7 +58,7 @@ struct DelimiterScore {
     width: usize,
 }
 
-fn separator_line(head: &[u8]) -> Option<(u8, usize)> {
+fn parse_delimiter_hint_line(head: &[u8]) -> Option<(u8, usize)> {
     let end = head.iter().position(|byte| matches!(byte, b'\n' | b'\r'))?;
     let line: Vec<u8> = head[..end].iter().copied().filter(|byte| !matches!(byte, b'"' | b' ')).collect();
     let (prefix, rest) = line.split_at_checked(4)?;
@@ -74,7 +74,7 @@ fn read_leading_rows(head: &[u8], delimiter: u8, quote: u8) -> Vec<StringRecord>
     let mut reader = ReaderBuilder::new();
     let reader = reader.delimiter(delimiter).quote(quote).has_headers(false).flexible(true).from_reader(head);
     let is_non_empty = |row: &StringRecord| row.iter().any(|cell| !cell.trim().is_empty());
-    reader.into_records().map_while(Result::ok).filter(is_non_empty).take(ROWS_MAX).collect()
+    reader.into_records().map_while(Result::ok).filter(is_non_empty).take(SAMPLED_ROWS_MAX).collect()
 }
 
 /// Returns the index of the first row with the most requested names, and the number of names that it has.

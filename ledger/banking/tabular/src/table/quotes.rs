@@ -25,7 +25,7 @@ struct QuotedCell {
 
 /// The apparent type of a cell's content.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum CellShape {
+enum CellContentKind {
     /// An amount, an account number or a date.
     Number,
     /// A single word that contains digits: `B17`.
@@ -33,7 +33,7 @@ enum CellShape {
     Text,
 }
 
-impl CellShape {
+impl CellContentKind {
     fn from_cell(cell: &[u8]) -> Self {
         let has_digit = cell.iter().any(u8::is_ascii_digit);
         match () {
@@ -52,12 +52,12 @@ impl RawRecord<'_> {
         let cells = self.quoted_cells();
         let open = cells.iter().find(|cell| {
             let is_multiline = self.bytes[cell.begin..cell.end].iter().any(|byte| is_line_end(*byte));
-            !cell.is_closed || (is_multiline && !self.ends_cell(cell.end + 1))
+            !cell.is_closed || (is_multiline && !self.is_cell_end(cell.end + 1))
         });
         if let Some(open) = open {
             return Some((open.begin - 1, "has an opening quote but no closing quote"));
         }
-        let with_rows = cells.iter().find(|cell| self.has_row(cell))?;
+        let with_rows = cells.iter().find(|cell| self.cell_contains_row(cell))?;
         Some((with_rows.begin - 1, "contains complete rows between its quotes"))
     }
 
@@ -96,13 +96,13 @@ impl RawRecord<'_> {
     }
 
     /// Returns whether a cell ends at this offset, ignoring spaces.
-    fn ends_cell(self, offset: usize) -> bool {
+    fn is_cell_end(self, offset: usize) -> bool {
         let next = self.bytes.get(offset..).unwrap_or_default().iter().find(|byte| **byte != b' ');
         next.is_none_or(|byte| *byte == self.delimiter || is_line_end(*byte))
     }
 
     /// Returns whether any line within a cell resembles the row that contains the cell.
-    fn has_row(self, cell: &QuotedCell) -> bool {
+    fn cell_contains_row(self, cell: &QuotedCell) -> bool {
         let begin = self.bytes.iter().position(|byte| !is_line_end(*byte)).unwrap_or_default();
         let text = &self.bytes[cell.begin..cell.end];
         if begin >= cell.begin || !text.iter().any(|byte| is_line_end(*byte)) {
@@ -123,14 +123,13 @@ impl RawRecord<'_> {
             let is_complete = cells.len() == columns || (is_last && cells.len() + trailing == columns);
             let is_prose = cells.iter().skip(1).any(|cell| cell.starts_with(b" "));
             let shapes = || {
-                enclosing
-                    .iter()
-                    .zip(&cells)
-                    .map(|(enclosing, cell)| (CellShape::from_cell(enclosing), CellShape::from_cell(cell)))
+                enclosing.iter().zip(&cells).map(|(enclosing, cell)| {
+                    (CellContentKind::from_cell(enclosing), CellContentKind::from_cell(cell))
+                })
             };
             let has_same_shape = shapes()
-                .all(|(enclosing, cell)| enclosing == CellShape::Text || enclosing == cell)
-                && shapes().any(|(enclosing, _)| enclosing != CellShape::Text);
+                .all(|(enclosing, cell)| enclosing == CellContentKind::Text || enclosing == cell)
+                && shapes().any(|(enclosing, _)| enclosing != CellContentKind::Text);
             if columns > 1 && is_complete && !is_prose && has_same_shape {
                 return true;
             }

@@ -1,6 +1,6 @@
 //! Parses credit applications (cases) from input lines and reports their errors.
 
-use fen_credit::shared::{SHARED_MAX, verify_record};
+use fen_credit::shared::{SIGNED_RECORDS_MAX, verify_record};
 use fen_credit::{
     ConsentedRecord, FeatureErrorKind, FeatureInput, FeatureReader, FeatureValues, InvalidFeature, Policy,
 };
@@ -46,7 +46,7 @@ impl CreditApplication {
 
 /// The errors in a line: the first in the format of `fen exec`, followed by any others.
 #[derive(Clone, PartialEq, Eq, Serialize, Debug)]
-pub struct LineErrors {
+pub struct ApplicationLineErrors {
     /// The 1-based line number.
     pub line: u64,
     /// The field name. Empty if the error concerns the entire line.
@@ -54,16 +54,16 @@ pub struct LineErrors {
     /// The error message.
     pub reason: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    more: Vec<CaseFieldError>,
+    more: Vec<ApplicationFieldError>,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Debug)]
-struct CaseFieldError {
+struct ApplicationFieldError {
     field: String,
     reason: String,
 }
 
-impl LineErrors {
+impl ApplicationLineErrors {
     /// Creates a value with a single error.
     pub fn new(line: u64, field: impl Into<String>, reason: impl Into<String>) -> Self {
         Self { line, field: field.into(), reason: reason.into(), more: Vec::new() }
@@ -71,9 +71,10 @@ impl LineErrors {
 
     /// Collects all errors in a line's features.
     pub fn from_invalid_features(line: u64, errors: &[InvalidFeature]) -> Self {
-        let mut errors = errors
-            .iter()
-            .map(|error| CaseFieldError { field: error.feature.clone(), reason: error.kind.to_string() });
+        let mut errors = errors.iter().map(|error| ApplicationFieldError {
+            field: error.feature.clone(),
+            reason: error.kind.to_string(),
+        });
         let first = errors.next().map_or((String::new(), String::new()), |error| (error.field, error.reason));
         let more = errors.collect();
         Self { line, field: first.0, reason: first.1, more }
@@ -134,8 +135,9 @@ pub fn parse_application(
     number: u64,
     reader: &mut FeatureReader,
     context: &ParseContext,
-) -> Result<CreditApplication, LineErrors> {
-    let line_error = |line_error: FieldError| LineErrors::new(number, line_error.field, line_error.reason);
+) -> Result<CreditApplication, ApplicationLineErrors> {
+    let line_error =
+        |line_error: FieldError| ApplicationLineErrors::new(number, line_error.field, line_error.reason);
     let root = FieldPath::Root;
     let text = std::str::from_utf8(line).map_err(|error| {
         line_error(root.field_error(format!("not UTF-8 after byte {}", error.valid_up_to())))
@@ -153,19 +155,20 @@ pub fn from_fields(
     number: u64,
     reader: &mut FeatureReader,
     context: &ParseContext,
-) -> Result<CreditApplication, LineErrors> {
-    let line_error = |line_error: FieldError| LineErrors::new(number, line_error.field, line_error.reason);
+) -> Result<CreditApplication, ApplicationLineErrors> {
+    let line_error =
+        |line_error: FieldError| ApplicationLineErrors::new(number, line_error.field, line_error.reason);
     let (envelope, features) = match fields.iter().find(|(name, _)| name == "features") {
         Some((_, Json::Object(nested))) => (parse_envelope(fields).map_err(line_error)?, nested.as_slice()),
         Some(_) | None => (ApplicationEnvelope::default(), fields),
     };
-    let shared = apply_shared_records(&envelope, reader, context).map_err(|error| {
+    let shared = add_consented_record_features(&envelope, reader, context).map_err(|error| {
         // Discard this line's partial input so that it does not leak into the next line.
         let _discarded = reader.finish();
         line_error(error)
     })?;
     for (name, value) in features {
-        match context.policy.source_of(name) {
+        match context.policy.required_source_of(name) {
             Some(source) if *value != Json::Null => {
                 reader.record_error(name, FeatureErrorKind::MustBeShared(source.name.clone()));
                 reader.add_feature(name, FeatureInput::Missing);
@@ -175,7 +178,8 @@ pub fn from_fields(
             Some(_) | None => reader.add_feature(name, feature_input(value)),
         }
     }
-    let features = reader.finish().map_err(|errors| LineErrors::from_invalid_features(number, &errors))?;
+    let features =
+        reader.finish().map_err(|errors| ApplicationLineErrors::from_invalid_features(number, &errors))?;
     let ApplicationEnvelope { id, customer, account, amount, first_time_borrower, records: _ } = envelope;
     Ok(CreditApplication { id, customer, amount, account, first_time_borrower, features, shared })
 }
@@ -199,8 +203,10 @@ fn parse_envelope<'j>(fields: &'j [JsonField]) -> Result<ApplicationEnvelope<'j>
                 envelope.records = records
                     .map(|(index, json)| parse_string(json, &field.element(index)))
                     .collect::<Result<_, _>>()?;
-                if envelope.records.len() > SHARED_MAX {
-                    return Err(field.field_error(format!("at most {SHARED_MAX} records are accepted")));
+                if envelope.records.len() > SIGNED_RECORDS_MAX {
+                    return Err(
+                        field.field_error(format!("at most {SIGNED_RECORDS_MAX} records are accepted"))
+                    );
                 }
             }
             _ => return Err(unknown_field(&field, &TOP_LEVEL_FIELDS)),
@@ -210,7 +216,7 @@ fn parse_envelope<'j>(fields: &'j [JsonField]) -> Result<ApplicationEnvelope<'j>
 }
 
 /// Adds the facts from signed records to the features.
-fn apply_shared_records(
+fn add_consented_record_features(
     envelope: &ApplicationEnvelope,
     reader: &mut FeatureReader,
     context: &ParseContext,

@@ -199,7 +199,7 @@ impl DecisionRecorder<'_> {
         decider: &Decider,
         product: Option<ProductId>,
     ) -> Result<RecordedDecision, CommandError> {
-        let entry = self.log_record((case, id), decision, decider);
+        let entry = self.to_ledger_decision((case, id), decision, decider);
         let loan = product.and_then(|product| disbursement_command((case, id), decision, product));
         let Some(order) = loan else {
             let account_id = AccountId::new(case.account.unwrap_or(entry.id));
@@ -233,7 +233,7 @@ impl DecisionRecorder<'_> {
     }
 
     /// Converts a decision to its form in the ledger's log.
-    fn log_record(
+    fn to_ledger_decision(
         &self,
         (case, id): (&CreditApplication, &str),
         decision: &Decision,

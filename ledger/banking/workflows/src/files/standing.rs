@@ -15,7 +15,7 @@ impl PaymentFiles<'_> {
     ///
     /// # Errors
     /// Returns an error if the file is rejected or a ledger request fails. A retry resumes.
-    pub fn create_standing(
+    pub fn create_standing_instructions(
         &self,
         path: &Path,
         loaded_rules: &LoadedRules,
@@ -37,7 +37,7 @@ impl PaymentFiles<'_> {
             RunError::Rules(_) | RunError::Spool(_) => PaymentFilesError::Stopped(error),
         })?;
         if let Some(nodes) = &self.nodes {
-            self.report_missing_nodes(self.store.replicate_instruction_texts(&created, &**nodes));
+            self.report_replication_failures(self.store.replicate_instruction_texts(&created, &**nodes));
         }
         Ok(created)
     }
@@ -54,7 +54,11 @@ impl PaymentFiles<'_> {
     ///
     /// # Errors
     /// Returns an error if the registry rejects the cancellation.
-    pub fn cancel_standing(&self, name: &str, cancelled_by: &str) -> Result<BatchStatus, PaymentFilesError> {
+    pub fn cancel_standing_instruction(
+        &self,
+        name: &str,
+        cancelled_by: &str,
+    ) -> Result<BatchStatus, PaymentFilesError> {
         let command = BatchOrder::Withdraw { name: name.to_owned(), by: cancelled_by.to_owned() };
         let status = self.books.registry(&command)?.outcome.status;
         let is_done = matches!(status, BatchStatus::Created | BatchStatus::Exists);
@@ -66,7 +70,10 @@ impl PaymentFiles<'_> {
     ///
     /// # Errors
     /// Returns an error if the disk fails or no node is reachable.
-    pub fn erase_standing(&self, name: &str) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
+    pub fn erase_instruction_texts(
+        &self,
+        name: &str,
+    ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
         let (missing, existed) = self.store.erase_instruction(name, self.nodes.as_ref())?;
         Ok(EraseRemittanceTextsResult { existed, missing })
     }
@@ -76,10 +83,13 @@ impl PaymentFiles<'_> {
     ///
     /// # Errors
     /// After an error, a retry resumes.
-    pub fn register_standing(&self, loaded_rules: &LoadedRules) -> Result<Option<Day>, PaymentFilesError> {
+    pub fn register_instruction_files(
+        &self,
+        loaded_rules: &LoadedRules,
+    ) -> Result<Option<Day>, PaymentFilesError> {
         let Some(today) = self.business_date()? else { return Ok(None) };
         let rules = (&loaded_rules.rules, loaded_rules.text.as_str());
-        Ok(standing::register_due_files(
+        Ok(standing::register_due_instruction_files(
             &self.books,
             &self.store,
             &mut self.remittance_store(),

@@ -52,8 +52,8 @@ impl FieldWriter {
         });
     }
 
-    fn day_counting(&mut self, day_counting: Counting) {
-        match day_counting {
+    fn day_count_rule(&mut self, day_count_rule: Counting) {
+        match day_count_rule {
             Counting::Months => self.u8(0),
             Counting::Days(count) => self.u8(count.number()),
         }
@@ -77,7 +77,7 @@ impl FieldWriter {
             writer.deposit_money(minimum.amount);
             writer.minimum_by(minimum.by);
         });
-        self.day_counting(terms.day_count);
+        self.day_count_rule(terms.day_count);
         self.compounding(terms.compounding);
         self.posting_every(terms.posting.every);
         self.optional(terms.posting.last_day, Self::u8);
@@ -126,7 +126,7 @@ impl FieldWriter {
     }
 
     /// Writes the fields that were added after the first product format.
-    pub(crate) fn extended_product_fields(&mut self, product: &DepositProduct) {
+    pub(crate) fn write_extended_product_fields(&mut self, product: &DepositProduct) {
         self.amount(product.charges.overdraft_day);
         self.amount(product.charges.overdraft_month_max);
         self.flag(product.charges.may_overdraw);
@@ -134,7 +134,7 @@ impl FieldWriter {
     }
 
     /// Writes the terms that were added in behaviour version 5.
-    pub(crate) fn extended_terms(&mut self, terms: &DepositTerms) {
+    pub(crate) fn v5_deposit_terms(&mut self, terms: &DepositTerms) {
         self.list(&terms.further_taxes, |writer, tax| writer.withholding(*tax));
         self.charged_overdraft(terms.charged_overdraft);
         self.optional(terms.year_ends_in, Self::u8);
@@ -188,7 +188,7 @@ impl FieldReader<'_> {
         })
     }
 
-    fn day_counting(&mut self) -> Option<Counting> {
+    fn day_count_rule(&mut self) -> Option<Counting> {
         match self.u8()? {
             0 => Some(Counting::Months),
             number => DayCount::from_number(number).map(Counting::Days),
@@ -235,7 +235,7 @@ impl FieldReader<'_> {
             minimum: self.optional(|reader| {
                 Some(Minimum { amount: reader.deposit_money()?, by: reader.minimum_by()? })
             })?,
-            day_count: self.day_counting()?,
+            day_count: self.day_count_rule()?,
             compounding: self.compounding()?,
             posting: self.interest_posting_rule()?,
             rounding: {
@@ -258,7 +258,7 @@ impl FieldReader<'_> {
     }
 
     /// Reads the terms that were added in behaviour version 5 into `terms`.
-    pub(crate) fn extended_terms(&mut self, mut terms: DepositTerms) -> Option<DepositTerms> {
+    pub(crate) fn v5_deposit_terms(&mut self, mut terms: DepositTerms) -> Option<DepositTerms> {
         terms.further_taxes = self.list(TIERS_MAX, Self::withholding)?;
         terms.charged_overdraft = self.charged_overdraft()?;
         terms.year_ends_in = self.optional(Self::u8)?;
@@ -288,7 +288,10 @@ impl FieldReader<'_> {
     }
 
     /// Reads the fields that were added after the first product format into `product`.
-    pub(crate) fn extended_fields(&mut self, mut product: DepositProduct) -> Option<DepositProduct> {
+    pub(crate) fn read_extended_product_fields(
+        &mut self,
+        mut product: DepositProduct,
+    ) -> Option<DepositProduct> {
         product.charges.overdraft_day = self.amount()?;
         product.charges.overdraft_month_max = self.amount()?;
         product.charges.may_overdraw = self.flag()?;

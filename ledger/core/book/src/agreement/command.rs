@@ -33,11 +33,11 @@ pub(crate) const TIMESTAMPS_PER_OPERATION: u64 = 8;
 /// Number of timestamps reserved for a loan and its credit decision.
 pub(crate) const TIMESTAMPS_PER_LOAN: u64 = TIMESTAMPS_PER_OPERATION.saturating_add(TIMESTAMPS_PER_EVENT);
 
-const KIND_PRODUCT: u8 = 101;
-const KIND_OPERATIONS: u8 = 102;
+const KIND_PUT_DEPOSIT_PRODUCT: u8 = 101;
+const KIND_AGREEMENT_OPERATIONS: u8 = 102;
 /// A product with fields that were added after the first product format.
 const KIND_EXTENDED_PRODUCT: u8 = 103;
-const KIND_DECIDED_LOANS: u8 = 104;
+const KIND_LOANS_WITH_DECISIONS: u8 = 104;
 /// A product with terms that were added in behaviour version 5.
 const KIND_PRODUCT_WITH_EXTENDED_TERMS: u8 = 105;
 /// Operations of which at least one concerns a takings loan or security. Each reserves more timestamps.
@@ -60,7 +60,7 @@ const TAG_SET_SWEEP: u8 = 11;
 const TAG_END_SWEEP: u8 = 12;
 const TAG_REACTIVATE_ACCOUNT: u8 = 13;
 /// A value date change that also corrects posted interest.
-const VALUE_TRANSFER_WITH_CORRECTION: u8 = 14;
+const TAG_VALUE_DATE_WITH_CORRECTION: u8 = 14;
 const TAG_RECEIVABLE_OPERATION: u8 = 30;
 const TAG_MICROFINANCE_OPERATION: u8 = 50;
 const TAG_COLLECTION_OPERATION: u8 = 60;
@@ -221,7 +221,7 @@ impl AgreementAction {
 /// Returns the kind byte of a command with these operations.
 fn command_kind_byte(operations: &[AgreementOrder]) -> u8 {
     let has_microfinance = operations.iter().any(|operation| operation.act.as_microfinance().is_some());
-    if has_microfinance { KIND_MICROFINANCE } else { KIND_OPERATIONS }
+    if has_microfinance { KIND_MICROFINANCE } else { KIND_AGREEMENT_OPERATIONS }
 }
 
 impl AgreementCommand {
@@ -235,26 +235,26 @@ impl AgreementCommand {
                 writer.u8(match (has_extended_terms, has_extended_fields) {
                     (true, _) => KIND_PRODUCT_WITH_EXTENDED_TERMS,
                     (false, true) => KIND_EXTENDED_PRODUCT,
-                    (false, false) => KIND_PRODUCT,
+                    (false, false) => KIND_PUT_DEPOSIT_PRODUCT,
                 });
                 writer.u32(1);
                 writer.deposit_product(product);
                 if has_extended_fields {
-                    writer.extended_product_fields(product);
+                    writer.write_extended_product_fields(product);
                 }
                 if has_extended_terms {
-                    writer.extended_terms(&product.terms);
+                    writer.v5_deposit_terms(&product.terms);
                 }
             }
             Self::Orders(operations) => {
                 writer.u8(command_kind_byte(operations));
                 writer.u32(u32::try_from(operations.len()).unwrap_or(u32::MAX));
                 for operation in operations {
-                    writer.agreement_order(operation);
+                    writer.write_agreement_operation(operation);
                 }
             }
             Self::Lend(loans) => {
-                writer.u8(KIND_DECIDED_LOANS);
+                writer.u8(KIND_LOANS_WITH_DECISIONS);
                 writer.u32(u32::try_from(loans.len()).unwrap_or(u32::MAX));
                 for loan in loans {
                     writer.decided_loan(loan);
@@ -267,10 +267,10 @@ impl AgreementCommand {
     /// Returns whether `body` starts with the kind byte of an agreement command.
     pub fn is_one(body: &[u8]) -> bool {
         let kinds = [
-            KIND_PRODUCT,
-            KIND_OPERATIONS,
+            KIND_PUT_DEPOSIT_PRODUCT,
+            KIND_AGREEMENT_OPERATIONS,
             KIND_EXTENDED_PRODUCT,
-            KIND_DECIDED_LOANS,
+            KIND_LOANS_WITH_DECISIONS,
             KIND_MICROFINANCE,
             KIND_PRODUCT_WITH_EXTENDED_TERMS,
         ];
@@ -310,23 +310,23 @@ impl AgreementCommand {
     fn read(body: &[u8]) -> Option<Self> {
         let mut reader = FieldReader::new(body);
         let command = match (reader.u8()?, reader.u32()?) {
-            (KIND_PRODUCT, 1) => Self::PutProduct(Box::new(reader.deposit_product()?)),
+            (KIND_PUT_DEPOSIT_PRODUCT, 1) => Self::PutProduct(Box::new(reader.deposit_product()?)),
             (KIND_EXTENDED_PRODUCT, 1) => {
                 let product = reader.deposit_product()?;
-                Self::PutProduct(Box::new(reader.extended_fields(product)?))
+                Self::PutProduct(Box::new(reader.read_extended_product_fields(product)?))
             }
             (KIND_PRODUCT_WITH_EXTENDED_TERMS, 1) => {
                 let product = reader.deposit_product()?;
-                let mut product = reader.extended_fields(product)?;
-                product.terms = reader.extended_terms(product.terms)?;
+                let mut product = reader.read_extended_product_fields(product)?;
+                product.terms = reader.v5_deposit_terms(product.terms)?;
                 Self::PutProduct(Box::new(product))
             }
-            (kind @ (KIND_OPERATIONS | KIND_MICROFINANCE), count) => {
+            (kind @ (KIND_AGREEMENT_OPERATIONS | KIND_MICROFINANCE), count) => {
                 let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_ORDERS_MAX)?;
                 let operations = (0..count).map(|_| reader.agreement()).collect::<Option<Vec<_>>>();
                 Self::Orders(operations.filter(|operations| command_kind_byte(operations) == kind)?)
             }
-            (KIND_DECIDED_LOANS, count) => {
+            (KIND_LOANS_WITH_DECISIONS, count) => {
                 let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_ORDERS_MAX)?;
                 Self::Lend((0..count).map(|_| reader.decided_loan()).collect::<Option<_>>()?)
             }
@@ -398,7 +398,7 @@ impl AgreementCommand {
         let mut reader = FieldReader::new(body);
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
         let count = usize::try_from(count).unwrap_or(usize::MAX);
-        let timestamps_per_event = if kind == KIND_DECIDED_LOANS {
+        let timestamps_per_event = if kind == KIND_LOANS_WITH_DECISIONS {
             TIMESTAMPS_PER_LOAN
         } else {
             Self::timestamps_per_operation(body)
@@ -408,7 +408,7 @@ impl AgreementCommand {
 }
 
 impl FieldWriter {
-    pub(crate) fn agreement_order(&mut self, operation: &AgreementOrder) {
+    pub(crate) fn write_agreement_operation(&mut self, operation: &AgreementOrder) {
         self.u128(operation.account_id.get());
         self.date(operation.effective_on);
         match &operation.act {
@@ -437,7 +437,7 @@ impl FieldWriter {
             }
             AgreementAction::Receivable(operation) => {
                 self.u8(TAG_RECEIVABLE_OPERATION);
-                self.write_receivable_order(operation);
+                self.write_receivable_operation(operation);
             }
             AgreementAction::Decide(decision) => {
                 self.u8(TAG_RECORD_CREDIT_DECISION);
@@ -448,7 +448,7 @@ impl FieldWriter {
                 self.u128(*consent);
             }
             AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
-                self.u8(correction.map_or(TAG_CHANGE_VALUE_DATE, |_| VALUE_TRANSFER_WITH_CORRECTION));
+                self.u8(correction.map_or(TAG_CHANGE_VALUE_DATE, |_| TAG_VALUE_DATE_WITH_CORRECTION));
                 self.u128(transfer_id.get());
                 self.day(*value_on);
                 if let Some(Correction { interest, tax }) = correction {
@@ -503,7 +503,7 @@ impl FieldReader<'_> {
                 value_on: self.day()?,
                 correction: None,
             },
-            VALUE_TRANSFER_WITH_CORRECTION => AgreementAction::ValueTransfer {
+            TAG_VALUE_DATE_WITH_CORRECTION => AgreementAction::ValueTransfer {
                 transfer_id: TransferId::new(self.u128()?),
                 value_on: self.day()?,
                 correction: Some(Correction {
@@ -529,7 +529,7 @@ impl FieldReader<'_> {
                 left: self.amount()?,
                 by: self.optional(|reader| reader.u128().map(AccountId::new))?,
             },
-            TAG_RECEIVABLE_OPERATION => AgreementAction::Receivable(self.read_receivable_order()?),
+            TAG_RECEIVABLE_OPERATION => AgreementAction::Receivable(self.read_receivable_operation()?),
             _ => return None,
         };
         Some(AgreementOrder { account_id, effective_on, act: action })

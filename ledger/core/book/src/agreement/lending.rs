@@ -19,12 +19,12 @@ pub struct DecidedLoan {
 impl FieldWriter {
     pub(crate) fn decided_loan(&mut self, loan: &DecidedLoan) {
         self.write_credit_decision(&loan.decision);
-        self.write_loan_order(&loan.order);
+        self.write_loan_operation(&loan.order);
     }
 }
 
 impl FieldReader<'_> {
     pub(crate) fn decided_loan(&mut self) -> Option<DecidedLoan> {
-        Some(DecidedLoan { decision: self.read_credit_decision()?, order: self.read_loan_order()? })
+        Some(DecidedLoan { decision: self.read_credit_decision()?, order: self.read_loan_operation()? })
     }
 }

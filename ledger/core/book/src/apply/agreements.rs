@@ -66,7 +66,7 @@ impl Book {
                 AgreementAction::EndSweep => self.end_sweep(operation.account_id),
                 AgreementAction::Reactivate => self.reactivate_dormant_account(operation.account_id),
                 AgreementAction::Collections(order) => {
-                    self.apply_collection_order(operation.account_id, order)
+                    self.apply_collection_case_operation(operation.account_id, order)
                 }
                 AgreementAction::SetCustomer(record) => self.set_customer(operation.account_id, record),
                 AgreementAction::ClosePeriod { through } => self.close_accounting_period(*through),

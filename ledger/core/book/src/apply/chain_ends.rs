@@ -40,10 +40,10 @@ impl Book {
     ) -> ChainOutcome {
         let view = PlanningView { book: self, prefetch, overlay: None };
         let timestamp = Timestamp::new(previous_timestamp.get().saturating_add(1));
-        if let Some(outcome) = precheck_chain_end(view, event, timestamp) {
+        if let Some(outcome) = precheck_chain_resolution(view, event, timestamp) {
             return ChainOutcome { outcome, members: 0 };
         }
-        let transfers = self.resolving_transfers(event);
+        let transfers = self.build_chain_posts_or_voids(event);
         let count = u64::try_from(transfers.len()).unwrap_or(u64::MAX);
         let timestamps = count.saturating_mul(self.timestamps_per_transfer());
         let outcomes = self.run_transfers::<TransferBatch>(
@@ -65,7 +65,7 @@ impl Book {
 
     /// Returns the linked posts or voids that resolve a chain. If nothing is pending, returns a single
     /// transfer that will be rejected.
-    fn resolving_transfers(&self, event: &ChainEnd) -> Vec<Transfer> {
+    fn build_chain_posts_or_voids(&self, event: &ChainEnd) -> Vec<Transfer> {
         let is_void = event.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
         let make_transfer = |pending_id: TransferId, offset: u128, flags: TransferFlags| Transfer {
             id: TransferId::new(event.id.get().wrapping_add(offset)),
@@ -89,7 +89,7 @@ impl Book {
 
 /// Returns the outcome of an event if it can be determined without reading the chain: invalid flags, or an id
 /// that was already used.
-fn precheck_chain_end(
+fn precheck_chain_resolution(
     view: PlanningView<'_>,
     event: &ChainEnd,
     timestamp: Timestamp,

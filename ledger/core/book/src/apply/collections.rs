@@ -21,7 +21,7 @@ impl Book {
         (&mut self.collections, book)
     }
 
-    pub(crate) fn apply_collection_order(
+    pub(crate) fn apply_collection_case_operation(
         &mut self,
         account_id: AccountId,
         order: &CollectionCaseOperation,
@@ -38,7 +38,7 @@ impl Book {
     #[inline]
     pub(crate) fn record_month_end_before_change(&mut self, loan_id: LoanId) {
         let (collections, book) = self.collections_mut();
-        collections.record_before_change(book, loan_id);
+        collections.record_month_end_if_pending(book, loan_id);
     }
 
     /// Continues a month-end that an earlier chunk of day-end began. Returns whether it is complete.
@@ -49,7 +49,7 @@ impl Book {
 
     /// Settles the promises and records the months that ended before `day`. Returns `false` if another chunk
     /// is needed. The next month has then begun, so that events between the chunks belong to it.
-    pub(crate) fn close_collections_before(&mut self, day: Day, now: Timestamp, budget: &mut usize) -> bool {
+    pub(crate) fn run_collections_day_end(&mut self, day: Day, now: Timestamp, budget: &mut usize) -> bool {
         let (collections, book) = self.collections_mut();
         if !book.loans.behaviour.supports_collections()
             || collections.close_periods_before(book, (day, now), budget)

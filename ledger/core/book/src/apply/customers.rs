@@ -16,7 +16,7 @@ impl Book {
         let behaviour = self.behaviour();
         if behaviour.checks_customer_closure()
             && record.state == CustomerState::Closed
-            && let Some(status) = self.closure_blocker(account_id, slot)
+            && let Some(status) = self.customer_closure_rejection(account_id, slot)
         {
             return status;
         }
@@ -42,7 +42,7 @@ impl Book {
     /// Returns the status that prevents closing a customer, if anything is outstanding on this account or on the
     /// other accounts in the customer's record. An outstanding amount could not be paid in or out after the
     /// closure.
-    fn closure_blocker(&self, account_id: AccountId, slot: AccountSlot) -> Option<Status> {
+    fn customer_closure_rejection(&self, account_id: AccountId, slot: AccountSlot) -> Option<Status> {
         let entry = self.purposes.customers.owner_of(account_id);
         let is_under_record = entry.is_some_and(|entry| entry.accounts.contains(&slot));
         if is_under_record && entry.is_some_and(|entry| entry.record.state == CustomerState::Closed) {
@@ -64,7 +64,7 @@ impl Book {
             let lent = loan_debt_of(account_id, account.ledger, (&self.accounts, &self.loans));
             if lent != 0
                 || self.microfinance.has_outstanding_takings_loan(slot)
-                || self.loans.register.has_unsettled(customer_id_of(account_id))
+                || self.loans.register.has_unsettled_loan(customer_id_of(account_id))
             {
                 return Some(Status::CustomerHasALoan);
             }

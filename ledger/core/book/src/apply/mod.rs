@@ -88,7 +88,7 @@ impl Book {
                 Reply::Done
             }
             Command::Pulse => {
-                self.burn_abandoned_steps();
+                self.reject_abandoned_payment_ids();
                 Reply::Done
             }
             Command::Unreadable { .. } => Reply::Done,
@@ -104,10 +104,10 @@ impl Book {
     }
 
     /// Marks the ids of cross-shard payments that fail on every attempt as permanently rejected.
-    fn burn_abandoned_steps(&mut self) {
+    fn reject_abandoned_payment_ids(&mut self) {
         let steps = core::mem::take(&mut self.payment_steps).into_iter();
         for (id, _) in steps.filter(|(_, step)| *step == PaymentStep::GivenUp) {
-            self.burn_leg_id(id, CreateTransferStatus::IdAlreadyFailed);
+            self.mark_leg_id_rejected(id, CreateTransferStatus::IdAlreadyFailed);
         }
     }
 

@@ -10,7 +10,7 @@ use crate::day_end_item::DayEndItem;
 use crate::loan::register::customer_id_of;
 use crate::prefetch::Prefetch;
 use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
-use crate::purpose::register::{AccountRestrictions, HOLDS_MAX, Held, RemainderPayment};
+use crate::purpose::register::{AccountRestrictions, HOLDS_MAX, Held, SpendingRuleRemainderPayment};
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
 use crate::spending_change::SpendingChange;
@@ -191,7 +191,7 @@ impl Book {
     /// Counts spending and refunds against the account's rule and its customer's limits.
     pub(crate) fn count_spending(&mut self, change: &SpendingChange) {
         if change.is_to_others {
-            self.purposes.customers.record_change(change);
+            self.purposes.customers.record_customer_spending_change(change);
         }
         if self.purposes.get(change.slot).is_some() {
             self.purposes.update_restrictions(change.slot, |agreements| agreements.record_spending(change));
@@ -199,7 +199,7 @@ impl Book {
     }
 
     /// Counts a payment made by a loan operation or promised by a receivable operation.
-    pub(crate) fn count_operation_payment(
+    pub(crate) fn count_operation_as_spending(
         &mut self,
         (payer, payee): (AccountSlot, AccountId),
         amount: Amount,
@@ -233,7 +233,7 @@ impl Book {
     ) -> usize {
         let mut count = 0_usize;
         while count < budget {
-            let Some(slot) = self.purposes.next_remainder_account(starting_day) else { break };
+            let Some(slot) = self.purposes.next_account_with_rule_remainder(starting_day) else { break };
             self.day_end_item = Some(DayEndItem::Rule(slot.get()).into());
             count = count.saturating_add(1);
             let account = *self.accounts.get(slot);
@@ -260,7 +260,7 @@ impl Book {
                 continue;
             };
             if self.behaviour().pays_remainders_across_shards() && self.accounts.slot_of(to).is_none() {
-                let payment = RemainderPayment { from: slot, to, amount: Amount::new(remainder) };
+                let payment = SpendingRuleRemainderPayment { from: slot, to, amount: Amount::new(remainder) };
                 self.purposes.remainders.insert(remainder_payment_id(account.id, starting_day), payment);
                 continue;
             }

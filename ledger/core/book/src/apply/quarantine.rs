@@ -30,20 +30,20 @@ impl Book {
     /// Removes a task from the day-end until the next event of its loan, claim or account.
     pub fn quarantine_day_end_task(&mut self, task: DayEndTask) {
         match task {
-            DayEndTask::Item(item) => self.quarantine_item(item),
+            DayEndTask::Item(item) => self.quarantine_day_end_item(item),
             DayEndTask::Borrower(slot) => self.quarantine_borrower(AccountSlot::new(slot)),
         }
     }
 
-    fn quarantine_item(&mut self, item: DayEndItem) {
+    fn quarantine_day_end_item(&mut self, item: DayEndItem) {
         match item {
             DayEndItem::Loan(slot) => self.loans.unschedule_day_end(slot),
             DayEndItem::Deposit(index) => {
-                self.deposits.set_wake_day(index, None);
+                self.deposits.schedule_processing_day(index, None);
                 self.deposits.set_dormancy_check(index, None);
                 self.deposits.sweeps.remove(index);
             }
-            DayEndItem::Receivable(index) => self.receivables.set_wake_day(index, None),
+            DayEndItem::Receivable(index) => self.receivables.schedule_processing_day(index, None),
             DayEndItem::Rule(slot) => {
                 self.purposes.update_restrictions(AccountSlot::new(slot), |state| {
                     if let Some(rule) = &mut state.rule {

@@ -67,7 +67,7 @@ rules! {
     /// A transfer can have a future value date, and an explicit interest correction applies under all terms.
     accepts_future_value_dates since FIFTH;
     /// An automatic posting cannot be given another value date.
-    fixes_value_dates_of_bank_postings since FIFTH;
+    rejects_redating_bank_postings since FIFTH;
     /// The caller's interest correction is used even if the ledger could calculate it.
     applies_explicit_interest_corrections since FIFTH;
     /// A backdated transfer earns no interest on the part that only reduces an overdraft.

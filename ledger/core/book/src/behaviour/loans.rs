@@ -33,14 +33,14 @@ rules! {
     settles_counterparties_by_transfer since FIFTH;
     /// A restructured loan's observation period starts on the first new repayment date and lasts at least
     /// through the second one.
-    observes_from_first_new_repayment since FIFTH;
+    starts_probation_at_first_due_date since FIFTH;
     /// Interest for the days before a loan is sold remains income, whether or not it was billed or suspended;
     /// the buyer owes it.
     keeps_interest_before_sale since FIFTH;
     /// The sale of a loan must name a buyer.
     requires_loan_buyer since FIFTH;
     /// A further draw over the full term is included in an instalment that is due the same day.
-    includes_draws_of_due_days since FIFTH;
+    bills_draw_on_same_day_instalment since FIFTH;
     /// An unpaid receivable becomes a loan regardless of lending limits; the discount on receivables that the
     /// bank bought accrues daily.
     converts_claims_regardless_of_limits since FIFTH;
@@ -122,7 +122,7 @@ rules! {
     /// event loses deferred interest or bills it twice.
     honours_interest_grace since SIXTH;
     /// A further draw changes no instalment that is past, and accrues fixed interest only from its own date.
-    keeps_past_days_when_drawing since SIXTH;
+    draw_keeps_past_interest since SIXTH;
     /// A backdated draw or rescheduling may claim the subsidy that the schedule required on its effective date,
     /// even if later events reduce that requirement.
     allows_subsidy_of_backdated_plan since SIXTH;
@@ -133,7 +133,7 @@ rules! {
     subsidises_partly_prepaid_interest since SIXTH;
     /// With interest on the balance, an instalment that has fallen due is never recalculated, and the last one
     /// bills the interest that instalments paid in advance have left unbilled.
-    fixes_billed_instalments since SIXTH;
+    freezes_billed_instalments since SIXTH;
     /// No part of an advance payment is an overpayment while principal is owed: neither the rounding remainder
     /// of a spread payment, nor the part of the last instalment that exceeds the regular instalment amount.
     allocates_whole_advance_payment since SIXTH;
@@ -170,7 +170,7 @@ rules! {
     /// A later due date, a lower rate or a further draw starts the watch period of an overdue loan.
     watches_after_any_concession since SIXTH;
     /// A waiver of fees or penalties that clears arrears starts the watch period and does not end non-accrual.
-    watches_after_waived_arrears since SIXTH;
+    starts_probation_after_waiver since SIXTH;
     /// A non-accrual loan accepts no further draw.
     rejects_draws_in_non_accrual since SIXTH;
     /// A new rate, term or last due date must be within the product's limits.

@@ -4,7 +4,7 @@ use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::performance::{LoanPerformance, PortfolioStatus};
+use crate::loan::performance::{LoanPerformance, LoanPortfolioStatus};
 use crate::loan::product::ProductId;
 use crate::loan::register::LoanSlot;
 use crate::microfinance::register::{MicrofinanceRegister, TakingsLoanKey};
@@ -25,7 +25,7 @@ pub(super) struct OpenLoanListEntry {
     pub(super) at: LoanLocation,
     pub(super) id: LoanId,
     pub(super) principal: Money,
-    pub(super) first_unpaid_on: Day,
+    pub(super) oldest_unpaid_due_date: Day,
 }
 
 /// The loans of a book.
@@ -60,13 +60,18 @@ impl AllLoans<'_> {
     /// Visits each open loan that this book serves.
     #[inline]
     pub(super) fn for_each_open(self, mut visit: impl FnMut(OpenLoanListEntry)) {
-        self.loans.for_each_open(|slot, id, principal, first_unpaid_on| {
-            visit(OpenLoanListEntry { at: LoanLocation::Scheduled(slot), id, principal, first_unpaid_on });
+        self.loans.for_each_open(|slot, id, principal, oldest_unpaid_due_date| {
+            visit(OpenLoanListEntry {
+                at: LoanLocation::Scheduled(slot),
+                id,
+                principal,
+                oldest_unpaid_due_date,
+            });
         });
         for at in self.served_takings_loans().map(LoanLocation::Takings) {
-            if let Some(first_unpaid_on) = self.first_unpaid_on(at) {
+            if let Some(oldest_unpaid_due_date) = self.oldest_unpaid_due_date(at) {
                 let (id, principal) = self.id_and_principal(at);
-                visit(OpenLoanListEntry { at, id, principal, first_unpaid_on });
+                visit(OpenLoanListEntry { at, id, principal, oldest_unpaid_due_date });
             }
         }
     }
@@ -102,9 +107,9 @@ impl AllLoans<'_> {
 
     /// Returns the date of an open loan's oldest unpaid amount.
     #[inline]
-    pub(super) fn first_unpaid_on(self, loan: LoanLocation) -> Option<Day> {
+    pub(super) fn oldest_unpaid_due_date(self, loan: LoanLocation) -> Option<Day> {
         match loan {
-            LoanLocation::Scheduled(slot) => self.loans.first_unpaid_on(slot),
+            LoanLocation::Scheduled(slot) => self.loans.oldest_unpaid_due_date(slot),
             LoanLocation::Takings(key) => {
                 let loan = takings_performance(self.microfinance.loan(key), self.loans.today());
                 loan.overdue_since.or(loan.next_due.map(|(day, _)| day))
@@ -125,15 +130,15 @@ impl AllLoans<'_> {
 /// Returns a takings loan's performance at the start of a day. It has no schedule, so nothing is reported as
 /// due.
 pub(super) fn takings_performance(loan: &TakingsLoan, as_of: Day) -> LoanPerformance {
-    let holding = match loan.repaid_at_write_off {
-        Some(_) => PortfolioStatus::WrittenOff,
-        None if loan.amount_owed().is_positive() => PortfolioStatus::Open,
-        None => PortfolioStatus::Repaid,
+    let portfolio_status = match loan.repaid_at_write_off {
+        Some(_) => LoanPortfolioStatus::WrittenOff,
+        None if loan.amount_owed().is_positive() => LoanPortfolioStatus::Open,
+        None => LoanPortfolioStatus::Repaid,
     };
     let (overdue, days) =
-        if holding == PortfolioStatus::Open { loan.arrears(as_of) } else { (Money::ZERO, 0) };
+        if portfolio_status == LoanPortfolioStatus::Open { loan.arrears(as_of) } else { (Money::ZERO, 0) };
     LoanPerformance {
-        holding,
+        portfolio_status,
         first_drawn_on: Some(loan.disbursed_on),
         drawn: Money::from_minor(loan.terms.amount.get()),
         principal: loan.principal_before_write_off(),

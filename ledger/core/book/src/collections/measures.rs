@@ -6,7 +6,7 @@
 
 use super::lending::{AllLoans, takings_performance};
 use crate::loan::money::Money;
-use crate::loan::performance::{LoanPerformance, PortfolioStatus};
+use crate::loan::performance::{LoanPerformance, LoanPortfolioStatus};
 use crate::loan::product::ProductId;
 use crate::loan::register::LoanSlot;
 use crate::microfinance::takings::TakingsLoan;
@@ -126,7 +126,7 @@ impl CollectionCaseRecord {
 
     /// Returns whether month-ends can skip the loan until its next event: it has left the portfolio and has not
     /// been reassigned since. After a reassignment, its vintage totals must still move to the new team.
-    pub(super) fn is_finished_reporting(&self) -> bool {
+    pub(super) fn needs_no_month_end_reporting(&self) -> bool {
         self.has_left_portfolio() && self.team == self.reported_team
     }
 
@@ -136,16 +136,16 @@ impl CollectionCaseRecord {
 
     fn with_month_end_state(&self, loan: &LoanPerformance, month: &ReportingMonth) -> Self {
         let stored = |money: Money| u64::try_from(money.or_zero().get()).unwrap_or(u64::MAX);
-        let state = match (loan.holding, loan.days_past_due(month.as_of)) {
-            (PortfolioStatus::Open, 0) => 0,
-            (PortfolioStatus::Open, 1..=30) => 1,
-            (PortfolioStatus::Open, 31..=60) => STATE_OVER_30_DAYS,
-            (PortfolioStatus::Open, 61..=90) => 3,
-            (PortfolioStatus::Open, 91..=180) => STATE_OVER_90_DAYS,
-            (PortfolioStatus::Open, _) => 5,
-            (PortfolioStatus::Repaid, _) => STATE_REPAID,
-            (PortfolioStatus::WrittenOff, _) => STATE_WRITTEN_OFF,
-            (PortfolioStatus::Sold, _) => STATE_SOLD,
+        let state = match (loan.portfolio_status, loan.days_past_due(month.as_of)) {
+            (LoanPortfolioStatus::Open, 0) => 0,
+            (LoanPortfolioStatus::Open, 1..=30) => 1,
+            (LoanPortfolioStatus::Open, 31..=60) => STATE_OVER_30_DAYS,
+            (LoanPortfolioStatus::Open, 61..=90) => 3,
+            (LoanPortfolioStatus::Open, 91..=180) => STATE_OVER_90_DAYS,
+            (LoanPortfolioStatus::Open, _) => 5,
+            (LoanPortfolioStatus::Repaid, _) => STATE_REPAID,
+            (LoanPortfolioStatus::WrittenOff, _) => STATE_WRITTEN_OFF,
+            (LoanPortfolioStatus::Sold, _) => STATE_SOLD,
         };
         Self {
             principal: stored(loan.principal),
@@ -244,7 +244,7 @@ impl ProductTallyWriter<'_> {
 
     /// Replaces the loan's contribution to its vintage's totals. If the loan was reassigned, the contribution moves
     /// to the new team.
-    fn replace_vintage_share(&mut self, before: &CollectionCaseRecord, now: &CollectionCaseRecord) {
+    fn replace_vintage_contribution(&mut self, before: &CollectionCaseRecord, now: &CollectionCaseRecord) {
         let share = |record: &CollectionCaseRecord| {
             (record.reported_team, record.vintage, record.drawn, record.written_off_principal())
         };
@@ -273,7 +273,7 @@ impl ReportingMonth {
         tallies: &mut MonthlyLoanTotals,
     ) -> Option<CollectionCaseRecord> {
         let loans = book.loans;
-        if before.is_finished_reporting()
+        if before.needs_no_month_end_reporting()
             && self.began_at.is_some_and(|began_at| loans.last_command_timestamp(slot) <= began_at)
         {
             return None;
@@ -289,7 +289,7 @@ impl ReportingMonth {
     /// Adds a takings loan to the month's totals, and returns its record with the figures of this month. A
     /// share of each sale falls due as it is collected, so the amount due is the amount collected plus the
     /// growth of the arrears.
-    pub(super) fn measure_takings(
+    pub(super) fn tally_takings_loans(
         &self,
         loan: &TakingsLoan,
         before: &TakingsLoanCaseRecord,
@@ -297,7 +297,7 @@ impl ReportingMonth {
     ) -> TakingsLoanCaseRecord {
         let mut performance = takings_performance(loan, self.as_of);
         let mut billed = performance.collected + performance.overdue;
-        if performance.holding == PortfolioStatus::WrittenOff {
+        if performance.portfolio_status == LoanPortfolioStatus::WrittenOff {
             billed = billed.max(before.billed);
         }
         performance.due = billed - before.billed;
@@ -324,7 +324,7 @@ impl ReportingMonth {
         }
         // The first recorded month brings the older loans forward into their vintages.
         if has_baseline || self.began_at.is_none() {
-            contribution.replace_vintage_share(before, &now);
+            contribution.replace_vintage_contribution(before, &now);
         }
         now
     }

@@ -10,7 +10,7 @@ use super::measures::{
 };
 use super::register::{CollectionCaseRegister, MonthEndPass, MonthEndTotalRecord, PromiseState};
 use crate::loan::order::LoanId;
-use crate::loan::performance::PortfolioStatus;
+use crate::loan::performance::LoanPortfolioStatus;
 use crate::loan::register::LoanSlot;
 use crate::quantity::Timestamp;
 use fen_terms::Day;
@@ -47,7 +47,7 @@ impl CollectionCaseRegister {
     /// Includes a loan in the month-end that is being recorded, if any. Must precede every change to a
     /// scheduled loan or its case.
     #[inline]
-    pub(crate) fn record_before_change(&mut self, book: AllLoans<'_>, loan_id: LoanId) {
+    pub(crate) fn record_month_end_if_pending(&mut self, book: AllLoans<'_>, loan_id: LoanId) {
         if self.pass.is_some()
             && let Some(slot) = book.loans.register.slot_of(loan_id)
         {
@@ -62,13 +62,13 @@ impl CollectionCaseRegister {
             return;
         };
         self.store_case_record(LoanLocation::Scheduled(slot), now);
-        self.forget_settled_promises(book.loans.register.record(slot).id, &now);
+        self.drop_closed_loan_promises(book.loans.register.record(slot).id, &now);
     }
 
     /// Drops the promises of a loan that has left the portfolio, unless one is still open.
-    fn forget_settled_promises(&mut self, loan_id: LoanId, now: &CollectionCaseRecord) {
+    fn drop_closed_loan_promises(&mut self, loan_id: LoanId, now: &CollectionCaseRecord) {
         let last_promise = self.promises.get(&loan_id).and_then(|promises| promises.last());
-        if now.is_finished_reporting()
+        if now.needs_no_month_end_reporting()
             && last_promise.is_some_and(|promise| promise.state != PromiseState::Open)
         {
             self.promises.remove(&loan_id);
@@ -95,20 +95,20 @@ impl CollectionCaseRegister {
             let Some(as_of) = self.next_month.filter(|next| *next <= day) else { return true };
             let first = as_of.plus_months(-1).unwrap_or(Day::MIN);
             let month = ReportingMonth { first, as_of, began_at: self.last_ended_at };
-            let tallies = self.measure_takings(book, &month);
+            let tallies = self.tally_takings_loans(book, &month);
             self.pass = Some(MonthEndPass { month, ended_at: now, next_slot: 0, tallies });
             (self.next_month, self.last_ended_at) = (as_of.plus_months(1), Some(now));
         }
     }
 
     /// Returns the totals of the takings loans. Any sale changes them, so they are all measured at once.
-    fn measure_takings(&mut self, book: AllLoans<'_>, month: &ReportingMonth) -> MonthlyLoanTotals {
+    fn tally_takings_loans(&mut self, book: AllLoans<'_>, month: &ReportingMonth) -> MonthlyLoanTotals {
         let mut tallies = MonthlyLoanTotals::new();
         for key in book.served_takings_loans() {
             let (loan, record) = (book.microfinance.loan(key), self.takings.entry(key).or_default());
-            *record = month.measure_takings(loan, record, &mut tallies);
+            *record = month.tally_takings_loans(loan, record, &mut tallies);
             let now = record.case;
-            self.forget_settled_promises(loan.id, &now);
+            self.drop_closed_loan_promises(loan.id, &now);
         }
         tallies
     }
@@ -117,13 +117,13 @@ impl CollectionCaseRegister {
     pub(crate) fn continue_month_end_pass(&mut self, book: AllLoans<'_>, budget: &mut usize) -> bool {
         let register = &book.loans.register;
         while let Some(pass) = &self.pass
-            && let Some(slot) = self.next_to_measure(book.loans, pass.next_slot, pass.month.began_at)
+            && let Some(slot) = self.next_loan_for_month_end(book.loans, pass.next_slot, pass.month.began_at)
             && let Some(pass) = &mut self.pass
         {
             pass.next_slot = slot;
             let Some(remaining) = budget.checked_sub(1) else { return false };
             (*budget, pass.next_slot) = (remaining, slot.saturating_add(1));
-            if !register.has_moved_away(slot) {
+            if !register.has_moved_to_other_shard(slot) {
                 self.record_loan_month_end(book, slot);
             }
         }
@@ -159,11 +159,14 @@ impl CollectionCaseRegister {
             let promise = self.promises.get_mut(&loan_id).and_then(|promises| promises.last_mut());
             if let (Some(promise), Some(loan)) = (promise, loan) {
                 promise.update_amount_paid(loan.paid);
-                let is_kept = promise.paid >= promise.amount || loan.holding == PortfolioStatus::Repaid;
+                let is_kept =
+                    promise.paid >= promise.amount || loan.portfolio_status == LoanPortfolioStatus::Repaid;
                 promise.state = if is_kept { PromiseState::Kept } else { PromiseState::Broken };
             }
             // No later month-end visits a loan that has already left the portfolio.
-            if self.case_record(found).is_finished_reporting() && book.first_unpaid_on(found).is_none() {
+            if self.case_record(found).needs_no_month_end_reporting()
+                && book.oldest_unpaid_due_date(found).is_none()
+            {
                 self.promises.remove(&loan_id);
             }
         }

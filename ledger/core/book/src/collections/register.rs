@@ -237,7 +237,7 @@ impl CollectionCaseRegister {
                 if record.reminders > 0 && record.reminded_on == today.number() {
                     return Status::Exists;
                 }
-                if book.first_unpaid_on(loan).is_none() {
+                if book.oldest_unpaid_due_date(loan).is_none() {
                     return Status::LoanHasNothingToCollect;
                 }
                 record.reminded_on = today.number();
@@ -269,7 +269,7 @@ impl CollectionCaseRegister {
         if !(0..=PROMISE_DAYS_MAX).contains(&today.days_until(due_on)) {
             return Status::PromisedDateOutOfRange;
         }
-        let loan = book.first_unpaid_on(loan).and_then(|_| book.performance(loan));
+        let loan = book.oldest_unpaid_due_date(loan).and_then(|_| book.performance(loan));
         let Some(loan) = loan else { return Status::LoanHasNothingToCollect };
         let promises = self.promises.entry(loan_id).or_default();
         if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {

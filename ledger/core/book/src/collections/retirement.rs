@@ -2,8 +2,8 @@
 //! [`retirement`](crate::retirement).
 //!
 //! **Invariants.** A case record leaves memory only if its loan has left the portfolio, and a loan leaves memory
-//! only if it has not changed since [`CollectionCaseRegister::recorded_through`]. So
-//! [`CollectionCaseRegister::next_to_measure`] returns the same loan whatever is retired.
+//! only if it has not changed since [`CollectionCaseRegister::month_ends_recorded_through`]. So
+//! [`CollectionCaseRegister::next_loan_for_month_end`] returns the same loan whatever is retired.
 
 use super::lending::LoanLocation;
 use super::register::CollectionCaseRegister;
@@ -20,14 +20,14 @@ impl CollectionCaseRegister {
 
     /// Returns the time up to which month-ends have recorded all changes. No unfinished or future month-end needs a
     /// loan that has left the portfolio and has not changed since then.
-    pub(crate) fn recorded_through(&self) -> Timestamp {
+    pub(crate) fn month_ends_recorded_through(&self) -> Timestamp {
         let began_at = self.pass.as_ref().and_then(|pass| pass.month.began_at);
         began_at.or(self.last_ended_at).unwrap_or(Timestamp::MAX)
     }
 
     /// Returns the first loan from a slot on that was in the portfolio at the last month-end, or has changed since
     /// `began_at`, the start of the month that is being measured.
-    pub(super) fn next_to_measure(
+    pub(super) fn next_loan_for_month_end(
         &self,
         loans: &Loans,
         from: LoanSlot,
@@ -42,7 +42,7 @@ impl CollectionCaseRegister {
             let slot = LoanSlot::try_from(index).ok().filter(|_| index < records.len())?;
             let has_changed =
                 |began_at| records.is_resident(index) && loans.last_command_timestamp(slot) > began_at;
-            if !self.case_record(LoanLocation::Scheduled(slot)).is_finished_reporting()
+            if !self.case_record(LoanLocation::Scheduled(slot)).needs_no_month_end_reporting()
                 || began_at.is_some_and(has_changed)
             {
                 return Some(slot);
@@ -51,15 +51,15 @@ impl CollectionCaseRegister {
         }
     }
 
-    /// Iterates over the served loans that [`CollectionCaseRegister::next_to_measure`] returns.
-    pub(super) fn slots_to_measure(
+    /// Iterates over the served loans that [`CollectionCaseRegister::next_loan_for_month_end`] returns.
+    pub(super) fn loan_slots_for_month_end(
         &self,
         loans: &Loans,
         began_at: Option<Timestamp>,
     ) -> impl Iterator<Item = LoanSlot> {
-        let next = move |from| self.next_to_measure(loans, from, began_at);
+        let next = move |from| self.next_loan_for_month_end(loans, from, began_at);
         let slots = core::iter::successors(next(0), move |slot| next(slot.checked_add(1)?));
-        slots.filter(move |slot| !loans.register.has_moved_away(*slot))
+        slots.filter(move |slot| !loans.register.has_moved_to_other_shard(*slot))
     }
 
     /// Evicts the case records of retired loans in the next resident page. Returns the page after it.
@@ -67,7 +67,7 @@ impl CollectionCaseRegister {
         let records = &loans.register.records;
         let page = self.records.next_resident_page(from, records.indexed)?;
         let slots = self.records.select_cold_slots(page, &|slot, case| {
-            case.is_finished_reporting() && !records.is_resident(slot)
+            case.needs_no_month_end_reporting() && !records.is_resident(slot)
         });
         self.records.evict(&slots);
         Some(page.saturating_add(1))

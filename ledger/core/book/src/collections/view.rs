@@ -8,7 +8,7 @@ use super::measures::{LoanTally, Measure, MonthlyLoanTotals, ReportingMonth, mon
 use super::register::{CollectionCaseRegister, PromiseState, PromiseToPay};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::performance::PortfolioStatus;
+use crate::loan::performance::LoanPortfolioStatus;
 use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, LedgerCode};
 use core::fmt;
@@ -246,10 +246,10 @@ impl<'a> CollectionsView<'a> {
 
     /// Returns the case of a loan, if the loan exists.
     pub fn case(self, loan_id: LoanId) -> Option<LoanCollectionCase> {
-        self.case_at(self.book.find(loan_id)?)
+        self.collection_case_at(self.book.find(loan_id)?)
     }
 
-    fn case_at(self, found: LoanLocation) -> Option<LoanCollectionCase> {
+    fn collection_case_at(self, found: LoanLocation) -> Option<LoanCollectionCase> {
         let (today, (loan_id, _)) = (self.book.loans.today(), self.book.id_and_principal(found));
         let (loan, record) = (self.book.performance(found)?, self.register.case_record(found));
         let (officer, branch) = self.register.officer_and_branch(record.team);
@@ -268,7 +268,11 @@ impl<'a> CollectionsView<'a> {
             overdue_since: loan.overdue_since,
             days_past_due: loan.days_past_due(today),
             overdue: loan.overdue,
-            principal: if loan.holding == PortfolioStatus::Open { loan.principal } else { Money::ZERO },
+            principal: if loan.portfolio_status == LoanPortfolioStatus::Open {
+                loan.principal
+            } else {
+                Money::ZERO
+            },
             next_due: loan.next_due,
             reminded_on: Day::from_number(record.reminded_on).filter(|_| record.reminders > 0),
             reminders: record.reminders.into(),
@@ -286,7 +290,7 @@ impl<'a> CollectionsView<'a> {
         let today = self.book.loans.today();
         let days = i64::from(overdue.days_min.max(1))..=i64::from(overdue.days_max);
         self.select_case_page(filter, (after, limit), |loan| {
-            let OpenLoanListEntry { id, principal, first_unpaid_on: since, .. } = loan;
+            let OpenLoanListEntry { id, principal, oldest_unpaid_due_date: since, .. } = loan;
             let is_listed = days.contains(&i64::from(since.days_until(today)))
                 && principal.get() >= i128::from(overdue.amount_min);
             is_listed.then(|| match overdue.sort {
@@ -307,7 +311,7 @@ impl<'a> CollectionsView<'a> {
         let today = self.book.loans.today();
         let last = today.plus_days(days.into()).unwrap_or(Day::MAX);
         self.select_case_page(filter, (after, limit), |loan| {
-            let mut due_on = loan.first_unpaid_on;
+            let mut due_on = loan.oldest_unpaid_due_date;
             // A takings loan's sales may already have covered its next minimum.
             if due_on < today || matches!(loan.at, LoanLocation::Takings(_)) {
                 due_on = self.book.performance(loan.at)?.next_due.filter(|(_, due)| due.is_positive())?.0;
@@ -349,7 +353,7 @@ impl<'a> CollectionsView<'a> {
         candidates.truncate(limit);
         CasePage {
             total,
-            cases: candidates.iter().filter_map(|(_, loan)| self.case_at(*loan)).collect(),
+            cases: candidates.iter().filter_map(|(_, loan)| self.collection_case_at(*loan)).collect(),
             next: candidates.last().map(|(cursor, _)| *cursor).filter(|_| remaining > limit),
         }
     }
@@ -384,7 +388,7 @@ impl<'a> CollectionsView<'a> {
                 add(month_end, (total.product, total.team, measure, total.detail), tally);
             }
         }
-        let (closing, current) = self.unrecorded_totals(&selection, with_current);
+        let (closing, current) = self.unstored_monthly_totals(&selection, with_current);
         if let Some((month_end, tallies)) = closing.filter(|(month_end, _)| is_wanted(month_end)) {
             for (key, tally) in tallies {
                 add(month_end, key, tally);
@@ -408,7 +412,7 @@ impl<'a> CollectionsView<'a> {
 
     /// Calculates the totals that are not stored yet: those of a month-end that day-end is still recording,
     /// and optionally those of the current month.
-    fn unrecorded_totals(
+    fn unstored_monthly_totals(
         self,
         selection: &ScanFilter<'_>,
         with_current: bool,
@@ -417,7 +421,7 @@ impl<'a> CollectionsView<'a> {
         let (mut pass, mut measured) = (self.register.pass.clone(), BTreeMap::new());
         if let Some(pass) = &mut pass {
             let (slots, first) =
-                (self.register.slots_to_measure(book.loans, pass.month.began_at), pass.next_slot);
+                (self.register.loan_slots_for_month_end(book.loans, pass.month.began_at), pass.next_slot);
             for slot in slots.filter(|slot| *slot >= first) {
                 let loan = LoanLocation::Scheduled(slot);
                 if self.is_selected(selection, loan) {
@@ -431,7 +435,7 @@ impl<'a> CollectionsView<'a> {
         let month =
             ReportingMonth { first: month_start(today), as_of: today, began_at: self.register.last_ended_at };
         let scheduled =
-            self.register.slots_to_measure(book.loans, month.began_at).map(LoanLocation::Scheduled);
+            self.register.loan_slots_for_month_end(book.loans, month.began_at).map(LoanLocation::Scheduled);
         let loans = scheduled.chain(book.served_takings_loans().map(LoanLocation::Takings));
         for loan in loans.take_while(|_| with_current).filter(|loan| self.is_selected(selection, *loan)) {
             match loan {
@@ -442,7 +446,7 @@ impl<'a> CollectionsView<'a> {
                 }
                 LoanLocation::Takings(key) => {
                     let before = self.register.takings.get(&key).copied().unwrap_or_default();
-                    month.measure_takings(book.microfinance.loan(key), &before, &mut current);
+                    month.tally_takings_loans(book.microfinance.loan(key), &before, &mut current);
                 }
             }
         }

@@ -1,6 +1,6 @@
 //! The `create_accounts` command.
 
-use super::envelope::{EnvelopeStatuses, ImportEnvelope};
+use super::envelope::{ImportCheckStatuses, ImportFlagsAndTimestamp};
 use super::{BatchProcessor, BatchTimestamps, EventPosition};
 use crate::account::{Account, AccountFlags};
 use crate::book::Book;
@@ -9,7 +9,7 @@ use crate::plan::{AccountPlan, AccountRequest, PlannedChainChanges, PlanningView
 use crate::quantity::Timestamp;
 use crate::status::CreateAccountStatus as Status;
 
-const ENVELOPE_REJECTIONS: EnvelopeStatuses<Status> = EnvelopeStatuses {
+const IMPORT_CHECK_REJECTIONS: ImportCheckStatuses<Status> = ImportCheckStatuses {
     imported_expected: Status::ImportedEventExpected,
     imported_not_expected: Status::ImportedEventNotExpected,
     timestamp_must_be_zero: Status::TimestampMustBeZero,
@@ -21,17 +21,17 @@ const ENVELOPE_REJECTIONS: EnvelopeStatuses<Status> = EnvelopeStatuses {
 pub(crate) struct AccountBatch;
 
 /// Returns the first envelope rule (import flag or timestamp) that an account violates.
-pub(super) fn check_envelope(
+pub(super) fn check_import_flag_and_timestamp(
     first: &Account,
     account: &Account,
     timestamps: BatchTimestamps,
 ) -> Option<Status> {
-    let origin = ImportEnvelope {
+    let origin = ImportFlagsAndTimestamp {
         batch_imported: first.flags.contains(AccountFlags::IMPORTED),
         event_imported: account.flags.contains(AccountFlags::IMPORTED),
         timestamp: account.timestamp,
     };
-    origin.first_violation(timestamps, &ENVELOPE_REJECTIONS)
+    origin.first_violation(timestamps, &IMPORT_CHECK_REJECTIONS)
 }
 
 impl BatchProcessor for AccountBatch {
@@ -54,7 +54,7 @@ impl BatchProcessor for AccountBatch {
     ) -> Result<AccountPlan, Outcome<Status>> {
         let account = &events[position.index];
         let timestamp = position.timestamp();
-        match check_envelope(&events[0], account, position.timestamps) {
+        match check_import_flag_and_timestamp(&events[0], account, position.timestamps) {
             Some(status) => Err(reject(status, timestamp)),
             None => view.plan_account(AccountRequest { account, opening: None, timestamp }),
         }

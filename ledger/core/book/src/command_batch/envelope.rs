@@ -6,14 +6,14 @@ use crate::quantity::Timestamp;
 
 /// Whether an event and its batch are imported. The first event decides for the batch.
 #[derive(Clone, Copy)]
-pub(super) struct ImportEnvelope {
+pub(super) struct ImportFlagsAndTimestamp {
     pub(super) batch_imported: bool,
     pub(super) event_imported: bool,
     pub(super) timestamp: Timestamp,
 }
 
 /// A command's statuses for an invalid envelope, in the order they are checked.
-pub(super) struct EnvelopeStatuses<S> {
+pub(super) struct ImportCheckStatuses<S> {
     pub(super) imported_expected: S,
     pub(super) imported_not_expected: S,
     pub(super) timestamp_must_be_zero: S,
@@ -21,13 +21,13 @@ pub(super) struct EnvelopeStatuses<S> {
     pub(super) timestamp_must_not_advance: S,
 }
 
-impl ImportEnvelope {
+impl ImportFlagsAndTimestamp {
     /// Returns the status of the first violated rule, if any.
     #[inline]
     pub(super) fn first_violation<S: Copy>(
         self,
         timestamps: BatchTimestamps,
-        statuses: &EnvelopeStatuses<S>,
+        statuses: &ImportCheckStatuses<S>,
     ) -> Option<S> {
         match (self.batch_imported, self.event_imported) {
             (true, false) => Some(statuses.imported_expected),

@@ -161,7 +161,7 @@ fn run_linked_chain<B: BatchProcessor>(
         Err(failure) => {
             B::record_rejection(book, &events[failure.index], failure.rejected.status);
             let outcomes =
-                (start.index..chain.end).map(|index| failure.member_outcome::<B>(index, start, &chain));
+                (start.index..chain.end).map(|index| failure.chain_member_outcome::<B>(index, start, &chain));
             results.extend(outcomes.map(B::rejected));
         }
     }
@@ -177,7 +177,7 @@ struct ChainFailure<S> {
 impl<S: Copy> ChainFailure<S> {
     /// Returns the outcome of chain member `index`. A member that was not itself rejected gets the timestamp
     /// that it would have had, which differs only for imported events.
-    fn member_outcome<B: BatchProcessor<Status = S>>(
+    fn chain_member_outcome<B: BatchProcessor<Status = S>>(
         &self,
         index: usize,
         start: EventPosition,

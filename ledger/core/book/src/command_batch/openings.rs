@@ -1,6 +1,6 @@
 //! The `open_accounts` command: accounts with limits and opening balances.
 
-use super::accounts::check_envelope;
+use super::accounts::check_import_flag_and_timestamp;
 use super::{BatchProcessor, EventPosition};
 use crate::account::AccountFlags;
 use crate::bank_ids::Originator;
@@ -48,7 +48,9 @@ impl BatchProcessor for AccountOpeningBatch {
     ) -> Result<AccountOpeningPlan, Outcome<OpeningStatus>> {
         let event = &events[position.index];
         let timestamp = position.timestamp();
-        if let Some(status) = check_envelope(&events[0].account, &event.account, position.timestamps) {
+        if let Some(status) =
+            check_import_flag_and_timestamp(&events[0].account, &event.account, position.timestamps)
+        {
             return Err(reject(status_of_account_only(status), timestamp));
         }
         let request = AccountRequest { account: &event.account, opening: Some(event), timestamp };
@@ -76,7 +78,7 @@ impl BatchProcessor for AccountOpeningBatch {
     fn post(book: &mut Book, plan: &AccountOpeningPlan) -> Outcome<OpeningStatus> {
         book.open(&plan.account);
         if let Some(transfer) = &plan.transfer {
-            book.post_for_client(transfer);
+            book.post_client_transfer(transfer);
         }
         Outcome {
             timestamp: plan.account.account.timestamp,

@@ -1,6 +1,6 @@
 //! The `create_transfers` command, with and without resulting balances, and the bank's own postings.
 
-use super::envelope::{EnvelopeStatuses, ImportEnvelope};
+use super::envelope::{ImportCheckStatuses, ImportFlagsAndTimestamp};
 use super::{BatchProcessor, EventPosition};
 use crate::bank_ids::Originator;
 use crate::book::Book;
@@ -11,7 +11,7 @@ use crate::quantity::Timestamp;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 
-const ENVELOPE_REJECTIONS: EnvelopeStatuses<Status> = EnvelopeStatuses {
+const IMPORT_CHECK_REJECTIONS: ImportCheckStatuses<Status> = ImportCheckStatuses {
     imported_expected: Status::ImportedEventExpected,
     imported_not_expected: Status::ImportedEventNotExpected,
     timestamp_must_be_zero: Status::TimestampMustBeZero,
@@ -27,13 +27,13 @@ fn plan_batch_transfer(
     originator: Originator,
 ) -> Result<TransferPlan, Outcome<Status>> {
     let transfer = &events[position.index];
-    let origin = ImportEnvelope {
+    let origin = ImportFlagsAndTimestamp {
         batch_imported: events[0].flags.contains(TransferFlags::IMPORTED),
         event_imported: transfer.flags.contains(TransferFlags::IMPORTED),
         timestamp: transfer.timestamp,
     };
     let timestamp = position.timestamp();
-    if let Some(status) = origin.first_violation(position.timestamps, &ENVELOPE_REJECTIONS) {
+    if let Some(status) = origin.first_violation(position.timestamps, &IMPORT_CHECK_REJECTIONS) {
         return Err(reject(status, timestamp));
     }
     view.plan_transfer_in_command(
@@ -78,7 +78,7 @@ impl BatchProcessor for TransferBatch {
 
     #[inline]
     fn post(book: &mut Book, plan: &TransferPlan) -> Outcome<Status> {
-        book.post_for_client(plan);
+        book.post_client_transfer(plan);
         Outcome { timestamp: plan.record.timestamp, status: Status::Created }
     }
 
@@ -87,7 +87,7 @@ impl BatchProcessor for TransferBatch {
         // whatever the outcome.
         book.purposes.remainders.remove(&event.id);
         if debits_clearing_account(event) && status.is_checked_after_id() {
-            book.burn_leg_id(event.id, status);
+            book.mark_leg_id_rejected(event.id, status);
         } else if status.burns_id() {
             book.mark_id_permanently_rejected(event.id);
         }

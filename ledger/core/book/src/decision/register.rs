@@ -28,7 +28,7 @@ const CONSENT_WITHDRAWN_OUTCOME: u8 = u8::MAX;
 const RECENT_DECISIONS_MAX: usize = 100_000;
 
 /// The number of pages whose ids are stored in one step of retirement.
-const PAGES_PER_INDEX_STEP: usize = 16;
+const PAGES_INDEXED_PER_STEP: usize = 16;
 
 /// A stored decision or consent withdrawal.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -49,7 +49,7 @@ pub struct DecisionRecord {
     outcome: u8,
     cause: u8,
     /// Non-zero if the customer has moved to another shard.
-    has_moved_away: u8,
+    has_moved_to_other_shard: u8,
     reserved: u8,
 }
 
@@ -123,7 +123,7 @@ impl DecisionRecord {
     }
 
     pub(crate) fn is_served(&self) -> bool {
-        self.has_moved_away == 0
+        self.has_moved_to_other_shard == 0
     }
 
     pub(crate) fn score(&self) -> Score {
@@ -195,7 +195,7 @@ impl Decisions {
         let is_old = |end: &usize| {
             *end <= records.len() && records.read(end.saturating_sub(1)).day <= horizon.number()
         };
-        let Some(end) = (1..=PAGES_PER_INDEX_STEP).map(end_of).take_while(is_old).last() else {
+        let Some(end) = (1..=PAGES_INDEXED_PER_STEP).map(end_of).take_while(is_old).last() else {
             return false;
         };
         let mut batch = Vec::new();
@@ -285,7 +285,7 @@ impl Decisions {
             policy,
             outcome: decision.outcome.number(),
             cause: decision.cause.number(),
-            has_moved_away: 0,
+            has_moved_to_other_shard: 0,
             reserved: 0,
         });
         self.add_record_to_index(to_u32(position));
@@ -330,7 +330,7 @@ impl Decisions {
                 Side::Child => !moves,
             };
             if leaves == record.is_served() {
-                self.records.get_mut(position).has_moved_away = u8::from(leaves);
+                self.records.get_mut(position).has_moved_to_other_shard = u8::from(leaves);
             }
         }
     }
@@ -408,11 +408,11 @@ impl Decisions {
 
     /// Passes the complete decision state to a callback as bytes. Equal books produce equal bytes.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.feed_for_behaviour_version(Behaviour::FIRST, sink);
+        self.write_digest_input(Behaviour::FIRST, sink);
     }
 
     /// Like [`Decisions::feed`], in the form of a behaviour version. From version 6 on, retired pages are not read.
-    pub fn feed_for_behaviour_version(&self, behaviour: Behaviour, sink: &mut dyn FnMut(&[u8])) {
+    pub fn write_digest_input(&self, behaviour: Behaviour, sink: &mut dyn FnMut(&[u8])) {
         if self.records.is_empty() {
             return;
         }

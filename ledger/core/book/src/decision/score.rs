@@ -83,7 +83,7 @@ const PROBABILITY_BAND_BOUNDS: [i64; 9] = [
 ];
 /// The band width for points. Most scorecards are scaled so that 20 points double the odds.
 const POINTS_BAND_WIDTH: i64 = 20 * FIXED_POINT_ONE;
-const SUM_BAND_WIDTH: i64 = FIXED_POINT_ONE / 2;
+const SUM_SCORE_BAND_WIDTH: i64 = FIXED_POINT_ONE / 2;
 
 impl ScoreScale {
     /// Returns the band width, or `None` for probabilities, whose bands vary in width.
@@ -91,7 +91,7 @@ impl ScoreScale {
         match self {
             Self::Probability => None,
             Self::Points => Some(POINTS_BAND_WIDTH),
-            Self::Sum => Some(SUM_BAND_WIDTH),
+            Self::Sum => Some(SUM_SCORE_BAND_WIDTH),
         }
     }
 

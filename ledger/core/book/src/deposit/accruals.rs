@@ -67,16 +67,16 @@ impl DepositAccruals {
         self.changed.push(index);
     }
 
-    pub(crate) fn is_included(&self, index: u32) -> bool {
+    pub(crate) fn is_in_accrual_totals(&self, index: u32) -> bool {
         self.included.get(to_usize(index)).copied().unwrap_or(false)
     }
 
-    pub(crate) fn set_included(&mut self, index: u32, is_included: bool) {
+    pub(crate) fn set_in_accrual_totals(&mut self, index: u32, is_in_accrual_totals: bool) {
         let position = to_usize(index);
         if self.included.len() <= position {
             self.included.resize(position.saturating_add(1), false);
         }
-        self.included[position] = is_included;
+        self.included[position] = is_in_accrual_totals;
     }
 
     /// Adds a deposit to the totals under `key`.
@@ -87,7 +87,7 @@ impl DepositAccruals {
         if key.1 != STANDARD_RATES_KEY {
             totals.members.push(index);
         }
-        self.set_included(index, true);
+        self.set_in_accrual_totals(index, true);
     }
 
     /// Returns the interest that a group has accrued and not been paid.

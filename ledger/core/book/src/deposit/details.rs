@@ -48,7 +48,7 @@ impl DepositDetails {
     }
 
     /// Records the day on which a product version takes effect.
-    pub(crate) fn set_effective_on(&mut self, version: u32, on: Day) {
+    pub(crate) fn set_version_effective_date(&mut self, version: u32, on: Day) {
         self.effective_on.insert(version, on);
     }
 
@@ -58,7 +58,7 @@ impl DepositDetails {
     }
 
     /// Returns the part of a deposit's balance that has not reached its value date yet.
-    pub(crate) fn future_valued_amount(&self, index: u32) -> i128 {
+    pub(crate) fn future_dated_amount(&self, index: u32) -> i128 {
         if self.future_valued.is_empty() {
             return 0;
         }
@@ -113,7 +113,7 @@ impl DepositDetails {
 
     /// Removes a reversed payment from the count of a past month that exceeded the free allowance. Returns the
     /// previous count, or zero if it is unknown.
-    pub(crate) fn uncount_payment(&mut self, index: u32, month: i32) -> u16 {
+    pub(crate) fn decrement_payment_count(&mut self, index: u32, month: i32) -> u16 {
         let Some(count) = self.payment_counts.get_mut(&(index, month)) else { return 0 };
         let before = *count;
         *count = before.saturating_sub(1);
@@ -159,7 +159,7 @@ impl DepositDetails {
     }
 
     /// Returns a deposit and transfer whose value date is on or before the given day.
-    pub(crate) fn next_future_valued(&self, by: Day) -> Option<(u32, u128)> {
+    pub(crate) fn next_due_future_dated_transfer(&self, by: Day) -> Option<(u32, u128)> {
         self.due.first().filter(|(on, ..)| *on <= by).map(|(_, index, transfer)| (*index, *transfer))
     }
 
@@ -168,7 +168,7 @@ impl DepositDetails {
         let extended: Vec<(u32, &DepositProduct)> = extended.collect();
         writer.list(&extended, |writer, (position, product)| {
             writer.u32(*position);
-            writer.extended_terms(&product.terms);
+            writer.v5_deposit_terms(&product.terms);
         });
         let effective_on: Vec<(&u32, &Day)> = self.effective_on.iter().collect();
         writer.list(&effective_on, |writer, (version, on)| {
@@ -233,7 +233,7 @@ impl DepositDetails {
         reader.list(super::PRODUCTS_MAX, |reader| {
             let position = usize::try_from(reader.u32()?).ok()?;
             let product = versions.get_mut(position)?;
-            product.terms = reader.extended_terms(product.terms.clone())?;
+            product.terms = reader.v5_deposit_terms(product.terms.clone())?;
             Some(())
         })?;
         let effective_on = reader.list(super::PRODUCTS_MAX, |reader| Some((reader.u32()?, reader.day()?)))?;

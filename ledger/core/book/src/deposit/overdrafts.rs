@@ -37,7 +37,7 @@ impl PastOverdrafts {
     }
 
     /// Returns whether ranges from this day on may have been discarded.
-    pub(crate) fn may_have_discarded_ranges(&self, index: u32, from: Day) -> bool {
+    pub(crate) fn may_lack_overdraft_history(&self, index: u32, from: Day) -> bool {
         let ranges = self.ranges_of(index);
         ranges.len() >= OVERDRAWN_RANGES_MAX && ranges.first().is_some_and(|oldest| from < oldest.from)
     }
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_are_split_bounded_and_restored() {
+    fn overdrawn_ranges_are_split_bounded_and_restored() {
         let mut overdrafts = PastOverdrafts::default();
         overdrafts.record_range(1, overdrawn_range(10, 20, -500));
         overdrafts.record_range(1, overdrawn_range(20, 30, -100));
@@ -136,12 +136,12 @@ mod tests {
             overdrafts.ranges_of(1),
             [overdrawn_range(10, 15, -500), overdrawn_range(15, 20, -400), overdrawn_range(25, 30, -100)]
         );
-        assert!(!overdrafts.may_have_discarded_ranges(1, Day::MIN));
+        assert!(!overdrafts.may_lack_overdraft_history(1, Day::MIN));
         for day in 0..200 {
             overdrafts.record_range(2, overdrawn_range(2 * day, 2 * day + 1, -1));
         }
         assert_eq!(overdrafts.ranges_of(2).len(), OVERDRAWN_RANGES_MAX);
-        assert!(overdrafts.may_have_discarded_ranges(2, Day::MIN));
+        assert!(overdrafts.may_lack_overdraft_history(2, Day::MIN));
         let mut writer = FieldWriter::default();
         overdrafts.write(&mut writer);
         assert_eq!(PastOverdrafts::read(&mut FieldReader::new(&writer.bytes)), Some(overdrafts));

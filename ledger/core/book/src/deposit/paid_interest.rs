@@ -9,7 +9,7 @@
 //! values that they had at the time.
 //!
 //! **Invariants.** The book records a day when the account next moves on a later day. Until then, that day is
-//! derived from the current balance. The result after the last day is the record's `idle`, which every
+//! derived from the current balance. The result after the last day is the record's `non_earning_interest`, which every
 //! posting keeps up to date.
 //!
 //! **Limits.** Days are retained as far as capacity allows ([`value_days`](super::value_days)).
@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 
 /// The net changes on one value date.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct ValueDateChanges {
+pub(super) struct DailyNetMovement {
     pub(super) on: Day,
     /// Credits minus debits, excluding the deposit's own interest.
     pub(super) net_movement: i128,
@@ -36,13 +36,13 @@ pub(super) struct ValueDateChanges {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct NonEarningInterestState {
     /// Completed days, excluding reversed payments.
-    pub(super) days: Vec<ValueDateChanges>,
+    pub(super) days: Vec<DailyNetMovement>,
     /// The current day.
     pub(super) on: Day,
     /// The opening balance of the current day, including interest posted since.
     pub(super) opening: i128,
     /// The part of the opening balance that does not earn interest.
-    pub(super) idle: i128,
+    pub(super) non_earning_interest: i128,
     /// Reversed payments with their ids.
     pub(super) reversals: Vec<(u128, TakenBack)>,
 }
@@ -57,26 +57,26 @@ pub(crate) struct ValueDateChange {
 }
 
 /// Returns the part of a day's net outflow that is drawn from non-earning interest.
-pub(super) fn non_earning_interest_drawn(idle: i128, net_movement: i128) -> i128 {
-    net_movement.saturating_neg().clamp(0, idle.max(0))
+pub(super) fn non_earning_interest_drawn(non_earning_interest: i128, net_movement: i128) -> i128 {
+    net_movement.saturating_neg().clamp(0, non_earning_interest.max(0))
 }
 
 /// Returns the cumulative non-earning interest drawn by each day, and the amount remaining.
-fn cumulative_interest_drawn(days: &[ValueDateChanges]) -> (Vec<(Day, i128)>, i128) {
-    let (mut idle, mut sum) = (0_i128, 0_i128);
+fn cumulative_interest_drawn(days: &[DailyNetMovement]) -> (Vec<(Day, i128)>, i128) {
+    let (mut non_earning_interest, mut sum) = (0_i128, 0_i128);
     let sums = days.iter().map(|day| {
-        let drawn_amount = non_earning_interest_drawn(idle, day.net_movement);
+        let drawn_amount = non_earning_interest_drawn(non_earning_interest, day.net_movement);
         sum = sum.saturating_add(drawn_amount);
-        idle = idle.saturating_sub(drawn_amount).saturating_add(day.posted);
+        non_earning_interest = non_earning_interest.saturating_sub(drawn_amount).saturating_add(day.posted);
         (day.on, sum)
     });
-    (sums.collect(), idle)
+    (sums.collect(), non_earning_interest)
 }
 
 /// Returns the cumulative non-earning interest drawn by each day as known on that day, when a payment that
 /// was reversed later still counted.
-fn interest_drawn_as_known_by_day(
-    days: &[ValueDateChanges],
+fn interest_drawn_before_reversals(
+    days: &[DailyNetMovement],
     reversals: &[(u128, TakenBack)],
 ) -> Vec<(Day, i128)> {
     let ends: BTreeSet<Day> = reversals.iter().map(|(_, reversal)| reversal.since()).collect();
@@ -84,11 +84,11 @@ fn interest_drawn_as_known_by_day(
     for end in ends.into_iter().chain([Day::MAX]) {
         let mut days_as_known = days.to_vec();
         for (_, reversal) in reversals.iter().filter(|(_, reversal)| reversal.since() >= end) {
-            adjust_value_day(&mut days_as_known, reversal.paid_on, reversal.amount, 0);
-            adjust_value_day(&mut days_as_known, reversal.back_on, reversal.amount.saturating_neg(), 0);
+            adjust_daily_movement(&mut days_as_known, reversal.paid_on, reversal.amount, 0);
+            adjust_daily_movement(&mut days_as_known, reversal.back_on, reversal.amount.saturating_neg(), 0);
         }
         let (draws, _) = cumulative_interest_drawn(&days_as_known);
-        sums.push((from, step_amount_on(&draws, from)));
+        sums.push((from, step_function_value_on(&draws, from)));
         sums.extend(draws.into_iter().filter(|(on, _)| *on > from && *on < end));
         from = end;
     }
@@ -96,7 +96,7 @@ fn interest_drawn_as_known_by_day(
 }
 
 /// Adjusts the given day, or the oldest retained day if that is later.
-fn adjust_value_day(days: &mut Vec<ValueDateChanges>, on: Day, net_movement: i128, posted: i128) {
+fn adjust_daily_movement(days: &mut Vec<DailyNetMovement>, on: Day, net_movement: i128, posted: i128) {
     let on = days.first().map_or(on, |first| on.max(first.on));
     let position = days.partition_point(|day| day.on < on);
     match days.get_mut(position) {
@@ -104,37 +104,44 @@ fn adjust_value_day(days: &mut Vec<ValueDateChanges>, on: Day, net_movement: i12
             day.net_movement = day.net_movement.saturating_add(net_movement);
             day.posted = day.posted.saturating_add(posted);
         }
-        Some(_) | None => days.insert(position, ValueDateChanges { on, net_movement, posted }),
+        Some(_) | None => days.insert(position, DailyNetMovement { on, net_movement, posted }),
     }
 }
 
 /// Merges the two oldest days into one.
-pub(super) fn merge_two_oldest_days(days: &mut Vec<ValueDateChanges>) {
+pub(super) fn merge_two_oldest_days(days: &mut Vec<DailyNetMovement>) {
     let [first, second, ..] = days.as_slice() else { return };
-    let (sums, idle) = cumulative_interest_drawn(&[*first, *second]);
+    let (sums, non_earning_interest) = cumulative_interest_drawn(&[*first, *second]);
     let drawn_amount = sums.last().map_or(0, |(_, drawn_amount)| *drawn_amount);
     let net_movement = first.net_movement.saturating_add(second.net_movement).saturating_add(drawn_amount);
-    let merged = ValueDateChanges { on: second.on, net_movement, posted: idle };
+    let merged = DailyNetMovement { on: second.on, net_movement, posted: non_earning_interest };
     days.remove(0);
     days[0] = merged;
 }
 
 /// Returns the value of a step function on `day`: the amount of the last step on or before it.
-fn step_amount_on(steps: &[(Day, i128)], day: Day) -> i128 {
+fn step_function_value_on(steps: &[(Day, i128)], day: Day) -> i128 {
     let count = steps.partition_point(|(on, _)| *on <= day);
     count.checked_sub(1).and_then(|last| steps.get(last)).map_or(0, |(_, amount)| *amount)
 }
 
 impl NonEarningInterestState {
     /// Starts tracking from the balance on a day.
-    pub(crate) fn new(on: Day, balance: i128, idle: i128) -> Self {
-        let first_day = ValueDateChanges { on, net_movement: balance.saturating_sub(idle), posted: idle };
-        Self { days: vec![first_day], on, opening: balance, idle, reversals: Vec::new() }
+    pub(crate) fn new(on: Day, balance: i128, non_earning_interest: i128) -> Self {
+        let first_day = DailyNetMovement {
+            on,
+            net_movement: balance.saturating_sub(non_earning_interest),
+            posted: non_earning_interest,
+        };
+        Self { days: vec![first_day], on, opening: balance, non_earning_interest, reversals: Vec::new() }
     }
 
     /// Returns the part of a balance that does not earn interest.
     pub(crate) fn non_earning_amount(&self, balance: i128) -> i128 {
-        self.idle.saturating_sub(non_earning_interest_drawn(self.idle, balance.saturating_sub(self.opening)))
+        self.non_earning_interest.saturating_sub(non_earning_interest_drawn(
+            self.non_earning_interest,
+            balance.saturating_sub(self.opening),
+        ))
     }
 
     /// Completes the current day if it is before `today`.
@@ -148,16 +155,16 @@ impl NonEarningInterestState {
     fn end_day(&mut self, balance: i128) {
         let net_movement = balance.saturating_sub(self.opening);
         if net_movement != 0 {
-            self.days.push(ValueDateChanges { on: self.on, net_movement, posted: 0 });
+            self.days.push(DailyNetMovement { on: self.on, net_movement, posted: 0 });
         }
-        (self.idle, self.opening) = (self.non_earning_amount(balance), balance);
+        (self.non_earning_interest, self.opening) = (self.non_earning_amount(balance), balance);
     }
 
     /// Adds interest to the last completed day if it was posted on that day, otherwise to a new entry.
     fn add_posted_interest(&mut self, on: Day, net: i128) {
         match self.days.last_mut() {
             Some(last) if last.on == on => last.posted = last.posted.saturating_add(net),
-            Some(_) | None => self.days.push(ValueDateChanges { on, net_movement: 0, posted: net }),
+            Some(_) | None => self.days.push(DailyNetMovement { on, net_movement: 0, posted: net }),
         }
     }
 
@@ -171,19 +178,19 @@ impl NonEarningInterestState {
         if net != 0 {
             self.add_posted_interest(today, net);
         }
-        self.idle = self.idle.saturating_add(net);
+        self.non_earning_interest = self.non_earning_interest.saturating_add(net);
         self.opening = self.opening.saturating_add(net);
     }
 
     /// Caps the non-earning interest at the day's opening balance. If overdrafts bear interest, it is also kept at
     /// or above zero, so that overdraft interest does not count towards it.
     pub(crate) fn clamp_non_earning_interest(&mut self, charges_overdraft_interest: bool) {
-        let minimum = if charges_overdraft_interest { 0 } else { self.idle.min(0) };
-        let bounded = self.idle.clamp(minimum, self.opening.max(0));
-        if bounded != self.idle {
+        let minimum = if charges_overdraft_interest { 0 } else { self.non_earning_interest.min(0) };
+        let bounded = self.non_earning_interest.clamp(minimum, self.opening.max(0));
+        if bounded != self.non_earning_interest {
             let on = self.days.last().map_or(self.on, |last| last.on);
-            self.add_posted_interest(on, bounded.saturating_sub(self.idle));
-            self.idle = bounded;
+            self.add_posted_interest(on, bounded.saturating_sub(self.non_earning_interest));
+            self.non_earning_interest = bounded;
         }
     }
 
@@ -197,31 +204,31 @@ impl NonEarningInterestState {
         posted: &[(Day, i128)],
     ) -> (Self, Vec<(Day, i128)>) {
         let mut days = self.days.clone();
-        days.push(ValueDateChanges {
+        days.push(DailyNetMovement {
             on: self.on,
             net_movement: balance.saturating_sub(self.opening),
             posted: 0,
         });
-        let before = interest_drawn_as_known_by_day(&days, &self.reversals);
+        let before = interest_drawn_before_reversals(&days, &self.reversals);
         for (on, amount) in &changed.net_movement {
-            adjust_value_day(&mut days, *on, *amount, 0);
+            adjust_daily_movement(&mut days, *on, *amount, 0);
         }
         for (on, net) in posted {
-            adjust_value_day(&mut days, *on, 0, *net);
+            adjust_daily_movement(&mut days, *on, 0, *net);
         }
         let reversals = changed.reversals.clone();
-        let after = interest_drawn_as_known_by_day(&days, &reversals);
-        let current_day = days.pop().unwrap_or(ValueDateChanges { on: self.on, net_movement: 0, posted: 0 });
+        let after = interest_drawn_before_reversals(&days, &reversals);
+        let current_day = days.pop().unwrap_or(DailyNetMovement { on: self.on, net_movement: 0, posted: 0 });
         let balance = posted.iter().fold(balance, |sum, (_, net)| sum.saturating_add(*net));
         let opening = balance.saturating_sub(current_day.net_movement);
-        let (_, idle) = cumulative_interest_drawn(&days);
+        let (_, non_earning_interest) = cumulative_interest_drawn(&days);
         let on_days: BTreeSet<Day> = before.iter().chain(&after).map(|(on, _)| *on).collect();
-        let extra_earning = on_days
-            .into_iter()
-            .map(|on| (on, step_amount_on(&after, on).saturating_sub(step_amount_on(&before, on))));
+        let extra_earning = on_days.into_iter().map(|on| {
+            (on, step_function_value_on(&after, on).saturating_sub(step_function_value_on(&before, on)))
+        });
         let extra_earning = extra_earning.collect();
-        let idle = idle.saturating_add(current_day.posted);
-        (Self { days, on: current_day.on, opening, idle, reversals }, extra_earning)
+        let non_earning_interest = non_earning_interest.saturating_add(current_day.posted);
+        (Self { days, on: current_day.on, opening, non_earning_interest, reversals }, extra_earning)
     }
 
     /// Returns the state after a payment is reversed today, as if it had never been made.
@@ -281,13 +288,13 @@ impl NonEarningInterestState {
     /// Reads the state from a checkpoint that stores it inline.
     pub(super) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         let on = reader.day()?;
-        let (opening, idle) = (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
+        let (opening, non_earning_interest) = (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
         let days = reader.list(usize::from(u16::MAX), |reader| {
             let on = reader.day()?;
             let (net_movement, posted) = (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
-            Some(ValueDateChanges { on, net_movement, posted })
+            Some(DailyNetMovement { on, net_movement, posted })
         })?;
-        Some(Self { days, on, opening, idle, reversals: Vec::new() })
+        Some(Self { days, on, opening, non_earning_interest, reversals: Vec::new() })
     }
 }
 
@@ -348,8 +355,8 @@ mod tests {
         assert_eq!(corrected.non_earning_amount(7_159), 159);
         assert_eq!(
             (
-                step_amount_on(&extra_earning, day_of_2026(69)),
-                step_amount_on(&extra_earning, day_of_2026(70))
+                step_function_value_on(&extra_earning, day_of_2026(69)),
+                step_function_value_on(&extra_earning, day_of_2026(70))
             ),
             (0, -200)
         );
@@ -390,7 +397,7 @@ mod tests {
             paid.value_date_change((7, true), 300, (day_of_2026(75), day_of_2026(70)), day_of_2026(80));
         let (corrected, extra_earning) = paid.with_value_date_change(10_150, &change, &[]);
         assert_eq!(
-            [69, 70, 72, 74, 75].map(|on| step_amount_on(&extra_earning, day_of_2026(on))),
+            [69, 70, 72, 74, 75].map(|on| step_function_value_on(&extra_earning, day_of_2026(on))),
             [0, -200, -150, -150, 0]
         );
         assert_eq!(corrected.non_earning_amount(10_150), 150);

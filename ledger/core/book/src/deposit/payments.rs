@@ -82,7 +82,7 @@ impl Deposits {
     }
 
     /// Removes a reversed payment made on `paid_on` from the counts.
-    pub(crate) fn uncount_payment(&mut self, index: u32, paid_on: Day, today: Day) {
+    pub(crate) fn decrement_payment_count(&mut self, index: u32, paid_on: Day, today: Day) {
         let (free, payment_month) = (self.free_payments_per_month(index), year_month_number(paid_on));
         if payment_month < self.first_refundable_month(index, today)
             || paid_on < day_from_number(self.record(index).opened_on)
@@ -93,7 +93,7 @@ impl Deposits {
         if last == truncated_month_number(payment_month) {
             self.record_mut(index).set_last_payment_month_and_count(last, count.saturating_sub(1));
         } else {
-            count = self.details.uncount_payment(index, payment_month);
+            count = self.details.decrement_payment_count(index, payment_month);
         }
         if count > free {
             let record = self.record_mut(index);

@@ -12,7 +12,7 @@ use super::details::DepositDetails;
 use super::index::{to_u32, to_usize};
 use super::product::DepositProduct;
 use super::sweep::Sweeps;
-use super::up_to_date_cache::UpToDateCache;
+use super::up_to_date_cache::UpToDateDepositCache;
 use super::value_days::ValueDays;
 use crate::account::Account;
 use crate::pages::{PagedTable, per_page};
@@ -30,10 +30,10 @@ pub(crate) const FLAG_RENEWS_AT_MATURITY: u32 = 2;
 pub(crate) const FLAG_DORMANT: u32 = 4;
 /// The monthly fee for the opening month has already been charged. On a closed deposit, the flag refers to the
 /// month of its last day instead.
-pub(crate) const FLAG_MONTH_CHARGED: u32 = 8;
+pub(crate) const FLAG_MONTHLY_FEE_CHARGED: u32 = 8;
 
-/// The value of `wakes_on` for a deposit that has no posting scheduled.
-pub(crate) const NO_WAKE_DAY: i32 = i32::MAX;
+/// The value of `next_processing_day` for a deposit that has no posting scheduled.
+pub(crate) const NO_PROCESSING_DAY: i32 = i32::MAX;
 
 /// The stored record of a deposit.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -44,7 +44,7 @@ pub struct DepositRecord {
     /// The tax withheld from that interest.
     pub(crate) tax: i128,
     /// The non-earning part of the account's balance: interest that does not earn interest yet.
-    pub(crate) idle: i128,
+    pub(crate) non_earning_interest: i128,
     /// The deposit's account.
     pub(crate) account: AccountSlot,
     /// The index of its product version among all versions.
@@ -56,13 +56,13 @@ pub struct DepositRecord {
     /// The day from which the current balance applies.
     pub(crate) since: i32,
     /// The day at the start of which a posting for the preceding days is due.
-    pub(crate) wakes_on: i32,
+    pub(crate) next_processing_day: i32,
     /// The index, plus one, of the oldest closing balance that is still needed.
     pub(crate) first_balance_link: u32,
     /// The index, plus one, of the newest closing balance.
     pub(crate) last_balance_link: u32,
     /// The first byte holds [`FLAG_OPEN`], [`FLAG_RENEWS_AT_MATURITY`], [`FLAG_DORMANT`] and
-    /// [`FLAG_MONTH_CHARGED`]. From behaviour version 5, the second byte holds the truncated number of the last
+    /// [`FLAG_MONTHLY_FEE_CHARGED`]. From behaviour version 5, the second byte holds the truncated number of the last
     /// month with an outgoing payment, and the upper half holds that month's payment count.
     pub(crate) state: u32,
     /// Outgoing payments that have not been charged for yet. From behaviour version 5 this is signed:
@@ -111,8 +111,8 @@ pub struct Deposits {
     free: u32,
     /// The index, plus one, of each account's deposit record.
     of_account: Vec<u32>,
-    /// The schedule of postings, as pairs of `wakes_on` and deposit index.
-    wakes: BTreeSet<(i32, u32)>,
+    /// The schedule of postings, as pairs of `next_processing_day` and deposit index.
+    day_end_schedule: BTreeSet<(i32, u32)>,
     /// The schedule of dormancy checks for deposits that are not dormant.
     dormancy_checks: BTreeSet<(i32, u32)>,
     /// The end-of-day sweeps between accounts.
@@ -123,7 +123,7 @@ pub struct Deposits {
     pub(crate) value_days: ValueDays,
     /// Interest that has accrued but has not been posted.
     pub(crate) accruals: DepositAccruals,
-    up_to_date: UpToDateCache,
+    up_to_date: UpToDateDepositCache,
     /// The explicitly specified value dates of deposit transfers.
     specified_value_date: BTreeMap<(u32, u128), i32>,
 }
@@ -202,8 +202,9 @@ impl Deposits {
     /// Marks a record as up to date if further payments on `today` would not change it.
     pub(crate) fn mark_up_to_date(&mut self, index: u32, today: Day) {
         let record = self.record(index);
-        let is_current =
-            record.since >= today.number() && record.last_activity_on == today.number() && record.idle <= 0;
+        let is_current = record.since >= today.number()
+            && record.last_activity_on == today.number()
+            && record.non_earning_interest <= 0;
         if is_current
             && !self.tracks_paid_interest(index)
             && !self.is_term_deposit(index)
@@ -253,8 +254,8 @@ impl Deposits {
         self.of_account[slot] = index.saturating_add(1);
         self.up_to_date.remove(record.account);
         self.accruals.enqueue(index);
-        if record.wakes_on != NO_WAKE_DAY {
-            self.wakes.insert((record.wakes_on, index));
+        if record.next_processing_day != NO_PROCESSING_DAY {
+            self.day_end_schedule.insert((record.next_processing_day, index));
         }
         if record.dormant_on != 0 && record.state & FLAG_DORMANT == 0 {
             self.dormancy_checks.insert((record.dormant_on, index));
@@ -262,9 +263,9 @@ impl Deposits {
     }
 
     /// Returns the first day at the start of which a sweep, a posting or a dormancy check is due.
-    pub(crate) fn next_wake_date(&self) -> Option<Day> {
+    pub(crate) fn earliest_processing_day(&self) -> Option<Day> {
         let first = |of: &BTreeSet<(i32, u32)>| of.first().map(|(on, _)| day_from_number(*on));
-        [first(&self.wakes), first(&self.dormancy_checks), self.sweeps.next_check_on()]
+        [first(&self.day_end_schedule), first(&self.dormancy_checks), self.sweeps.next_check_on()]
             .into_iter()
             .flatten()
             .min()
@@ -292,35 +293,35 @@ impl Deposits {
     }
 
     /// Removes from the schedule and returns the first deposit with a posting due by the given day. It is not
-    /// returned again until [`Deposits::set_wake_day`] reschedules it.
+    /// returned again until [`Deposits::schedule_processing_day`] reschedules it.
     pub(crate) fn pop_due_deposit(&mut self, by: Day) -> Option<u32> {
-        self.wakes.first().filter(|(on, _)| *on <= by.number())?;
-        let (_, index) = self.wakes.pop_first()?;
-        self.record_mut(index).wakes_on = NO_WAKE_DAY;
+        self.day_end_schedule.first().filter(|(on, _)| *on <= by.number())?;
+        let (_, index) = self.day_end_schedule.pop_first()?;
+        self.record_mut(index).next_processing_day = NO_PROCESSING_DAY;
         Some(index)
     }
 
     /// Returns the next deposits with a posting due by the given day, for prefetching.
     pub(crate) fn deposits_due_by(&self, by: Day) -> impl Iterator<Item = u32> {
-        self.wakes.iter().take_while(move |(on, _)| *on <= by.number()).map(|(_, index)| *index)
+        self.day_end_schedule.iter().take_while(move |(on, _)| *on <= by.number()).map(|(_, index)| *index)
     }
 
-    pub(crate) fn set_wake_day(&mut self, index: u32, on: Option<Day>) {
-        let before = self.record(index).wakes_on;
-        if before != NO_WAKE_DAY {
-            self.wakes.remove(&(before, index));
+    pub(crate) fn schedule_processing_day(&mut self, index: u32, on: Option<Day>) {
+        let before = self.record(index).next_processing_day;
+        if before != NO_PROCESSING_DAY {
+            self.day_end_schedule.remove(&(before, index));
         }
-        let on = on.map_or(NO_WAKE_DAY, Day::number);
-        self.record_mut(index).wakes_on = on;
-        if on != NO_WAKE_DAY {
-            self.wakes.insert((on, index));
+        let on = on.map_or(NO_PROCESSING_DAY, Day::number);
+        self.record_mut(index).next_processing_day = on;
+        if on != NO_PROCESSING_DAY {
+            self.day_end_schedule.insert((on, index));
         }
     }
 
     /// Records the balance that has applied since [`DepositRecord::since`], before it changes on a later day.
     pub(crate) fn record_closing_balance(&mut self, index: u32, balance: i128, today: Day) {
-        self.begin_value_day(index, balance, today);
-        let (since, idle) = (self.record(index).since, self.non_earning_balance(index));
+        self.prepare_for_balance_change(index, balance, today);
+        let (since, non_earning_interest) = (self.record(index).since, self.non_earning_balance(index));
         if !self.sweeps.is_empty() {
             self.sweeps.mark_changed(index, today);
         }
@@ -328,13 +329,13 @@ impl Deposits {
             return;
         }
         self.accruals.mark_changed(index);
-        self.push_closing_balance(index, since, balance.saturating_sub(idle));
+        self.push_closing_balance(index, since, balance.saturating_sub(non_earning_interest));
         self.record_mut(index).since = today.number();
     }
 
     /// Returns the part of a deposit's balance that earns no interest today.
     pub(crate) fn non_earning_balance(&self, index: u32) -> i128 {
-        self.record(index).idle.saturating_add(self.details.future_valued_amount(index))
+        self.record(index).non_earning_interest.saturating_add(self.details.future_dated_amount(index))
     }
 
     /// Returns every version of a product, newest first, each with its index among all versions.
@@ -451,9 +452,8 @@ impl Deposits {
             balances.push((day_from_number(step.on), step.balance));
             next = step.next;
         }
-        let non_earning = self
-            .non_earning_interest(index, present)
-            .saturating_add(self.details.future_valued_amount(index));
+        let non_earning =
+            self.non_earning_interest(index, present).saturating_add(self.details.future_dated_amount(index));
         balances.push((day_from_number(record.since), present.saturating_sub(non_earning)));
         balances
     }

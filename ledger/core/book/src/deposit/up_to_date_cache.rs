@@ -12,7 +12,7 @@ use crate::quantity::AccountSlot;
 use fen_terms::Day;
 
 #[derive(Default)]
-pub(crate) struct UpToDateCache {
+pub(crate) struct UpToDateDepositCache {
     /// The current generation. It advances on each new day and on anything else that invalidates the entire
     /// cache.
     generation: u16,
@@ -21,7 +21,7 @@ pub(crate) struct UpToDateCache {
     generations: Vec<u16>,
 }
 
-impl UpToDateCache {
+impl UpToDateDepositCache {
     /// Returns whether an account's record is up to date for `today`.
     #[inline]
     pub(crate) fn is_up_to_date(&self, slot: AccountSlot, today: Day) -> bool {
@@ -68,7 +68,7 @@ mod tests {
     fn entries_are_valid_for_one_day_until_invalidated() {
         let (one, other) = (AccountSlot::new(3), AccountSlot::new(7));
         let day = |number| Day::from_number(number).unwrap();
-        let mut cache = UpToDateCache::default();
+        let mut cache = UpToDateDepositCache::default();
         assert!(!cache.is_up_to_date(one, day(1)));
         cache.insert(one, day(1));
         cache.insert(other, day(1));

@@ -9,7 +9,7 @@
 
 use super::index::{to_u32, to_usize};
 use super::paid_interest::{
-    NonEarningInterestState, ValueDateChanges, merge_two_oldest_days, non_earning_interest_drawn,
+    DailyNetMovement, NonEarningInterestState, merge_two_oldest_days, non_earning_interest_drawn,
 };
 use crate::pages::{PagedTable, per_page};
 use fen_terms::Day;
@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 /// Bytes available for one deposit's days.
-const DAYS_BYTES_MAX: usize = 598;
+const PACKED_VALUE_DAYS_BYTES_MAX: usize = 598;
 
 /// A deposit's value days in packed form.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -26,14 +26,14 @@ pub(crate) struct PackedValueDays {
     /// The opening balance of the current day, including interest posted since.
     opening: i128,
     /// The part of the opening balance that does not earn interest.
-    idle: i128,
+    non_earning_interest: i128,
     /// The deposit's index plus one, or zero if the record is free.
     owner: u32,
     /// The current day, as a day number.
     on: i32,
     /// Number of bytes used in `days`.
     len: u16,
-    days: [u8; DAYS_BYTES_MAX],
+    days: [u8; PACKED_VALUE_DAYS_BYTES_MAX],
 }
 
 const _: () =
@@ -93,8 +93,8 @@ fn zigzag_decode(number: u128) -> i128 {
 
 /// Encodes each day as the delta from the previous day, with two bits that indicate which of its amounts
 /// follow.
-fn encode_days(days: &[ValueDateChanges]) -> Vec<u8> {
-    let (mut bytes, mut previous) = (Vec::with_capacity(DAYS_BYTES_MAX), 0_i32);
+fn encode_days(days: &[DailyNetMovement]) -> Vec<u8> {
+    let (mut bytes, mut previous) = (Vec::with_capacity(PACKED_VALUE_DAYS_BYTES_MAX), 0_i32);
     for day in days {
         let delta = day.on.number().wrapping_sub(previous).cast_unsigned();
         previous = day.on.number();
@@ -107,7 +107,7 @@ fn encode_days(days: &[ValueDateChanges]) -> Vec<u8> {
     bytes
 }
 
-fn decode_days(mut bytes: &[u8]) -> Option<Vec<ValueDateChanges>> {
+fn decode_days(mut bytes: &[u8]) -> Option<Vec<DailyNetMovement>> {
     let (mut days, mut previous) = (Vec::new(), 0_i32);
     while !bytes.is_empty() {
         let header = read_varint(&mut bytes)?;
@@ -115,7 +115,7 @@ fn decode_days(mut bytes: &[u8]) -> Option<Vec<ValueDateChanges>> {
         let mut amount =
             |bit: u128| if header & bit == 0 { Some(0) } else { read_varint(&mut bytes).map(zigzag_decode) };
         let (moved, posted) = (amount(1)?, amount(2)?);
-        days.push(ValueDateChanges { on: Day::from_number(previous)?, net_movement: moved, posted });
+        days.push(DailyNetMovement { on: Day::from_number(previous)?, net_movement: moved, posted });
     }
     Some(days)
 }
@@ -124,17 +124,17 @@ impl PackedValueDays {
     fn from_paid_interest(index: u32, paid: &NonEarningInterestState) -> Self {
         let mut days = paid.days.clone();
         let mut bytes = encode_days(&days);
-        while bytes.len() > DAYS_BYTES_MAX {
+        while bytes.len() > PACKED_VALUE_DAYS_BYTES_MAX {
             merge_two_oldest_days(&mut days);
             bytes = encode_days(&days);
         }
         let mut packed = Self {
             opening: paid.opening,
-            idle: paid.idle,
+            non_earning_interest: paid.non_earning_interest,
             owner: index.saturating_add(1),
             on: paid.on.number(),
             len: u16::try_from(bytes.len()).unwrap_or(u16::MAX),
-            days: [0; DAYS_BYTES_MAX],
+            days: [0; PACKED_VALUE_DAYS_BYTES_MAX],
         };
         packed.days[..bytes.len()].copy_from_slice(&bytes);
         packed
@@ -143,7 +143,13 @@ impl PackedValueDays {
     fn read(&self) -> Option<NonEarningInterestState> {
         let days = decode_days(self.days.get(..usize::from(self.len))?)?;
         let (on, reversals) = (Day::from_number(self.on)?, Vec::new());
-        Some(NonEarningInterestState { days, on, opening: self.opening, idle: self.idle, reversals })
+        Some(NonEarningInterestState {
+            days,
+            on,
+            opening: self.opening,
+            non_earning_interest: self.non_earning_interest,
+            reversals,
+        })
     }
 }
 
@@ -187,8 +193,11 @@ impl ValueDays {
 
     /// Returns the part of a deposit's balance that earns no interest, or `None` if its days are not tracked.
     pub(crate) fn non_earning_amount(&self, index: u32, balance: i128) -> Option<i128> {
-        let PackedValueDays { opening, idle, .. } = self.packed_days(index)?;
-        Some(idle.saturating_sub(non_earning_interest_drawn(*idle, balance.saturating_sub(*opening))))
+        let PackedValueDays { opening, non_earning_interest, .. } = self.packed_days(index)?;
+        Some(non_earning_interest.saturating_sub(non_earning_interest_drawn(
+            *non_earning_interest,
+            balance.saturating_sub(*opening),
+        )))
     }
 
     /// Returns whether the deposit's current day is earlier than `today`.
@@ -234,13 +243,13 @@ mod tests {
     }
 
     #[test]
-    fn days_round_trip_for_any_amount() {
+    fn packed_value_days_round_trip_for_any_amount() {
         let amounts = [0, 1, -1, 63, -64, 64, 300_000, -30_000_000, i128::MAX, i128::MIN];
-        let days: Vec<ValueDateChanges> = amounts
+        let days: Vec<DailyNetMovement> = amounts
             .iter()
             .zip(amounts.iter().rev())
             .zip(1..)
-            .map(|((moved, posted), number)| ValueDateChanges {
+            .map(|((moved, posted), number)| DailyNetMovement {
                 on: day_from_number(20_000 + number * number * number),
                 net_movement: *moved,
                 posted: *posted,
@@ -262,16 +271,19 @@ mod tests {
             paid.record_posted_interest(day_from_number(number), 1_000_001, 1);
             all.insert(7, &paid);
             let stored = all.get(7).unwrap();
-            assert_eq!((stored.on, stored.opening, stored.idle), (paid.on, paid.opening, paid.idle));
+            assert_eq!(
+                (stored.on, stored.opening, stored.non_earning_interest),
+                (paid.on, paid.opening, paid.non_earning_interest)
+            );
             paid = stored;
         }
         assert!(paid.days.len() > 100, "{}", paid.days.len());
-        let idle = paid.non_earning_amount(1_000_000);
-        assert_eq!(all.non_earning_amount(7, 1_000_000), Some(idle));
+        let non_earning_interest = paid.non_earning_amount(1_000_000);
+        assert_eq!(all.non_earning_amount(7, 1_000_000), Some(non_earning_interest));
         let no_change = super::super::paid_interest::ValueDateChange::default();
         assert_eq!(
             paid.with_value_date_change(1_000_000, &no_change, &[]).0.non_earning_amount(1_000_000),
-            idle
+            non_earning_interest
         );
     }
 

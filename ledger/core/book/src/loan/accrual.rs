@@ -56,7 +56,7 @@ impl ExactInterest {
     pub(crate) fn add_exact(&mut self, other: Self) {
         self.add_fraction(other.numerator, other.denominator);
         if let Some(overflow) = other.overflow {
-            self.add_to_overflow_part(overflow);
+            self.add_to_big_rational_part(overflow);
         }
     }
 
@@ -72,7 +72,7 @@ impl ExactInterest {
     pub(crate) fn add_interest_on(&mut self, sum: Money, factor: Factor) {
         match sum.to_amount().get().checked_mul(factor.numerator()) {
             Some(numerator) => self.add_fraction(numerator, factor.denominator()),
-            None => self.add_to_overflow_part(money_to_rational(sum) * factor.to_rational()),
+            None => self.add_to_big_rational_part(money_to_rational(sum) * factor.to_rational()),
         }
     }
 
@@ -87,11 +87,11 @@ impl ExactInterest {
         };
         match sum {
             Some(sum) => (self.numerator, self.denominator) = sum,
-            None => self.add_to_overflow_part(BigRational::new(numerator.into(), denominator.into())),
+            None => self.add_to_big_rational_part(BigRational::new(numerator.into(), denominator.into())),
         }
     }
 
-    fn add_to_overflow_part(&mut self, value: BigRational) {
+    fn add_to_big_rational_part(&mut self, value: BigRational) {
         self.overflow = Some(self.overflow.take().unwrap_or_else(BigRational::zero) + value);
     }
 

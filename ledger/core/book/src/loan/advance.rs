@@ -49,7 +49,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Withdraws the principal and interest paid on instalments that are due after a day.
-    pub(super) fn withdraw_advance_payments(&mut self, on: Day) -> AdvancePayments {
+    pub(super) fn unallocate_advance_payments(&mut self, on: Day) -> AdvancePayments {
         if !self.event_behaviour.reallocates_advance_payments()
             || self.contract.interest_on != InterestOn::Schedule
             || self.is_settled_early
@@ -80,7 +80,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Allocates withdrawn money to the current schedule. Returns the excess over the amount owed.
-    pub(super) fn restore_advance_payments(
+    pub(super) fn reallocate_advance_payments(
         &mut self,
         advance: &AdvancePayments,
         effect: &mut Effect,

@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_order_names_each_entry_once() {
+    fn allocation_order_must_list_each_target_once() {
         let all: Vec<Target> = Target::all().collect();
         assert_eq!(all.len(), TARGETS);
         assert!(Allocation::new(&all, Direction::Vertical).is_some());
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn ages_come_in_the_order_of_their_first_entry() {
+    fn instalment_ages_are_ordered_by_first_allocation_target() {
         let mut listed: Vec<Target> = Target::all().collect();
         listed.rotate_left(4);
         let order = Allocation::new(&listed, Direction::Horizontal).unwrap();

@@ -21,26 +21,26 @@ impl LoanLifecycle<'_> {
             self.billed_before = self.billed_before.min(Some(on));
         }
         self.settle_if_fully_repaid(on);
-        let advance = self.withdraw_advance_payments(on);
+        let advance = self.unallocate_advance_payments(on);
         change(self)?;
         self.keep_paid_deferred_interest(on);
         if !advance.paid_instalment_keys().all(|key| self.rows.iter().any(|row| row.key == key)) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
         let rest =
-            self.restore_advance_payments(&advance, effect) + self.settle_if_covered_by_advance(effect);
+            self.reallocate_advance_payments(&advance, effect) + self.settle_if_covered_by_advance(effect);
         self.add_overpayment(rest, on);
         let after = self.due_dates();
         let is_deferred = after > before || after.last() > before.last();
         let is_cheaper = percent_exceeds(rate.percent, self.terms.rate.percent);
         if is_deferred || is_cheaper || self.days_past_due(on) < days_past_due {
-            self.watch_after_concession(on, days_past_due);
+            self.start_probation_after_concession(on, days_past_due);
         }
         Ok(())
     }
 
     /// Starts the watch period if the borrower was overdue.
-    pub(super) fn watch_after_concession(&mut self, on: Day, days_past_due: u32) {
+    pub(super) fn start_probation_after_concession(&mut self, on: Day, days_past_due: u32) {
         if days_past_due > 0 && self.event_behaviour.watches_after_any_concession() {
             self.start_probation(on, days_past_due);
         }
@@ -102,7 +102,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the span recorded for a period's dates by an earlier rescheduling, or `span` itself if there is none.
-    pub(super) fn charged_period(&self, span: Span) -> Span {
+    pub(super) fn recorded_interest_span(&self, span: Span) -> Span {
         self.changed_periods.spans.iter().copied().find(|known| has_same_dates(known, &span)).unwrap_or(span)
     }
 }

@@ -118,16 +118,16 @@ impl Loans {
         let mut sums: BTreeMap<ProductId, ProductLoanTotals> = BTreeMap::new();
         for slot in slots {
             let record = self.register.record(slot);
-            let (posted, unbilled) = self.posted_state(slot, accounts);
+            let (posted, unbilled) = self.posted_position_and_accrual(slot, accounts);
             let sum = sums.entry(self.register.agreement(slot).product_id).or_default();
             sum.posted.add(&posted);
             sum.exposure += record.principal_towards_limits();
-            if !record.has_moved_away() {
+            if !record.has_moved_to_other_shard() {
                 sum.earning.replace_accrual(&UnbilledAccrual::default(), &unbilled);
             }
             // Count each borrower's list once, at its first loan.
             if record.principal_towards_limits().is_positive()
-                && self.register.is_first_of_borrower(slot, accounts)
+                && self.register.is_first_in_borrower_list(slot, accounts)
             {
                 let borrower = self.register.borrower(slot, accounts);
                 sum.borrowers = sum.borrowers.saturating_add(1);
@@ -138,7 +138,11 @@ impl Loans {
     }
 
     /// Returns a loan's posted position and unbilled interest without folding its events, unless it is retired.
-    pub(crate) fn posted_state(&self, slot: LoanSlot, accounts: &Accounts) -> (Position, UnbilledAccrual) {
+    pub(crate) fn posted_position_and_accrual(
+        &self,
+        slot: LoanSlot,
+        accounts: &Accounts,
+    ) -> (Position, UnbilledAccrual) {
         let Some(mut run) = self.register.compact_loan(slot) else {
             let loan = self.loan_at(slot, accounts);
             return (loan.posted, loan.unbilled.clone());
@@ -154,7 +158,7 @@ impl Loans {
     pub fn audit_loan_states(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<String> {
         let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
         // Loans that moved to another shard are audited there.
-        let slots = slots.filter(|slot| !self.register.has_moved_away(*slot));
+        let slots = slots.filter(|slot| !self.register.has_moved_to_other_shard(*slot));
         slots.filter_map(|slot| self.audit_loan(slot, accounts)).collect()
     }
 
@@ -174,15 +178,17 @@ impl Loans {
             && self.behaviour.separates_funder_interest();
         // A pending repricing brings the loan's wake date forward. The earlier date remains even if a later
         // product version withdraws the repricing.
-        let wakes_in_time = |wakes_on| {
-            let (expected, stored) =
-                (self.wake_date_with_repricing(slot, wakes_on, accounts), record.wakes_on());
+        let wakes_in_time = |next_processing_day| {
+            let (expected, stored) = (
+                self.processing_day_with_repricing(slot, next_processing_day, accounts),
+                record.next_processing_day(),
+            );
             let is_early = stored.is_some_and(|stored| expected.is_none_or(|expected| stored < expected));
             stored == expected || (is_early && self.may_reprice(slot))
         };
         let is_consistent = outlook.as_ref().is_ok_and(|outlook| {
             outlook.position == loan.posted
-                && (wakes_in_time(outlook.wakes_on) || is_repost_pending)
+                && (wakes_in_time(outlook.next_processing_day) || is_repost_pending)
                 && outlook.compact == compact
         });
         if !is_consistent {

@@ -12,7 +12,7 @@
 
 use crate::quantity::{BusinessDate, NANOSECONDS_PER_SECOND, Timestamp};
 use crate::transfer::{
-    DUE_CODE, LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE, RECOURSE_CODE, Transfer, VALUE_DATE_MARK,
+    DUE_CODE, LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE, RECOURSE_CODE, Transfer, VALUE_DATE_USER_DATA_MARKER,
 };
 use fen_terms::Day;
 
@@ -43,8 +43,8 @@ pub fn explicit_value_date(record: &Transfer) -> Option<Day> {
     use super::codes::{DAY_END_CODE, EVENT_CODE};
     let is_loan_transfer = (EVENT_CODE..=DAY_END_CODE).contains(&record.code.get());
     let is_late = record.code.get() == LATE_ENTRY_CODE && record.user_data_128 == LATE_ENTRY_REFERENCE;
-    let is_due =
-        matches!(record.code.get(), DUE_CODE | RECOURSE_CODE) && record.user_data_64 == VALUE_DATE_MARK;
+    let is_due = matches!(record.code.get(), DUE_CODE | RECOURSE_CODE)
+        && record.user_data_64 == VALUE_DATE_USER_DATA_MARKER;
     let is_explicit = (is_loan_transfer || is_late || is_due) && record.user_data_32 != 0;
     if is_explicit { Day::from_number(record.user_data_32.cast_signed()) } else { None }
 }
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_day_ends_where_the_next_begins() {
+    fn business_day_ends_where_the_next_begins() {
         let mut days = BankDays::default();
         days.begin_business_day(parse_day("2026-03-02"), Timestamp::new(100));
         days.begin_business_day(parse_day("2026-03-03"), Timestamp::new(250));

@@ -99,8 +99,8 @@ impl LoanLifecycle<'_> {
     ) -> Result<Parts, LoanStatus> {
         let days_past_due = self.days_past_due(on);
         let waived = waive(self)?;
-        if self.days_past_due(on) < days_past_due && self.event_behaviour.watches_after_waived_arrears() {
-            self.watch_after_concession(on, days_past_due);
+        if self.days_past_due(on) < days_past_due && self.event_behaviour.starts_probation_after_waiver() {
+            self.start_probation_after_concession(on, days_past_due);
             self.concessions.waived_days_past_due = self.concessions.waived_days_past_due.max(days_past_due);
         }
         Ok(waived)

@@ -185,7 +185,7 @@ impl FieldReader<'_> {
         })
     }
 
-    pub(crate) fn read_loan_order(&mut self) -> Option<LoanOrder> {
+    pub(crate) fn read_loan_operation(&mut self) -> Option<LoanOrder> {
         let (id, loan_id, effective_on) = (self.u128()?, self.u128()?, self.date()?);
         let number = self.u16()?;
         Some(LoanOrder { id, loan_id, effective_on, act: self.read_loan_action(number)? })

@@ -18,7 +18,7 @@ use crate::quantity::{BusinessDate, TransferId};
 pub const ORDERS_MAX: usize = 1_024;
 
 const KIND_PUT_PRODUCT: u8 = 1;
-const KIND_ORDERS: u8 = 2;
+const KIND_LOAN_OPERATIONS: u8 = 2;
 const KIND_DAY_END: u8 = 3;
 
 /// Timestamps reserved for a product: one per control account.
@@ -70,10 +70,10 @@ impl LoanCommand {
                 writer.write_loan_product(product);
             }
             Self::Orders(orders) => {
-                writer.u8(KIND_ORDERS);
+                writer.u8(KIND_LOAN_OPERATIONS);
                 writer.u32(u32::try_from(orders.len()).unwrap_or(u32::MAX));
                 for order in orders {
-                    writer.write_loan_order(order);
+                    writer.write_loan_operation(order);
                 }
             }
             Self::DayEnd { through, loans_max } => {
@@ -104,7 +104,7 @@ impl LoanCommand {
     }
 
     fn read(body: &[u8]) -> Option<Self> {
-        if let Some(mut orders) = LoanOrderDecoder::from_body(body) {
+        if let Some(mut orders) = LoanOperationDecoder::from_body(body) {
             let all = orders.by_ref().collect();
             return orders.is_at_end().then_some(Self::Orders(all));
         }
@@ -129,7 +129,7 @@ impl LoanCommand {
 
     /// Like [`Self::check`], with a typed error.
     pub(crate) fn validate(body: &[u8]) -> Result<(), DecodeError> {
-        let is_valid = LoanOrderDecoder::from_body(body)
+        let is_valid = LoanOperationDecoder::from_body(body)
             .map_or_else(|| Self::read(body).is_some(), |orders| orders.event_and_reversed_ids().is_some());
         if is_valid { Ok(()) } else { Err(DecodeError::LoanCommand { bytes: body.len() }) }
     }
@@ -150,24 +150,24 @@ impl LoanCommand {
 
     /// Returns the client-chosen transfer ids in an encoded command.
     pub(crate) fn transfer_ids(body: &[u8]) -> Vec<TransferId> {
-        LoanOrderDecoder::from_body(body)
-            .and_then(LoanOrderDecoder::event_and_reversed_ids)
+        LoanOperationDecoder::from_body(body)
+            .and_then(LoanOperationDecoder::event_and_reversed_ids)
             .unwrap_or_default()
     }
 }
 
 /// An iterator that lazily decodes the events of a command.
-pub(crate) struct LoanOrderDecoder<'a> {
+pub(crate) struct LoanOperationDecoder<'a> {
     reader: FieldReader<'a>,
     remaining: u32,
 }
 
-impl<'a> LoanOrderDecoder<'a> {
+impl<'a> LoanOperationDecoder<'a> {
     /// Creates the iterator. Returns `None` if the bytes are another kind of command or invalid.
     pub(crate) fn from_body(body: &'a [u8]) -> Option<Self> {
         let mut reader = FieldReader::new(body);
         let (kind, remaining) = (reader.u8()?, reader.u32()?);
-        (kind == KIND_ORDERS && usize::try_from(remaining).ok()? <= ORDERS_MAX)
+        (kind == KIND_LOAN_OPERATIONS && usize::try_from(remaining).ok()? <= ORDERS_MAX)
             .then_some(Self { reader, remaining })
     }
 
@@ -194,13 +194,13 @@ impl<'a> LoanOrderDecoder<'a> {
     }
 }
 
-impl Iterator for LoanOrderDecoder<'_> {
+impl Iterator for LoanOperationDecoder<'_> {
     type Item = LoanOrder;
 
-    /// Also returns `None` if an event is malformed. See [`LoanOrderDecoder::is_at_end`].
+    /// Also returns `None` if an event is malformed. See [`LoanOperationDecoder::is_at_end`].
     fn next(&mut self) -> Option<LoanOrder> {
         let remaining = self.remaining.checked_sub(1)?;
-        let order = self.reader.read_loan_order()?;
+        let order = self.reader.read_loan_operation()?;
         self.remaining = remaining;
         Some(order)
     }

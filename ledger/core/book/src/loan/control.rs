@@ -88,14 +88,14 @@ impl Role {
 
 /// Returns the part of a control account's id that identifies its product.
 pub fn product_bits(product: ProductId) -> u64 {
-    const HASHED_ID_BIT: u64 = 1 << 55;
+    const HASHED_PRODUCT_ID_BIT: u64 = 1 << 55;
     match u64::try_from(product) {
-        Ok(small) if small < HASHED_ID_BIT => small,
+        Ok(small) if small < HASHED_PRODUCT_ID_BIT => small,
         Ok(_) | Err(_) => {
             let digest = Sha256::digest(product.to_le_bytes());
             let mut first = [0; 8];
             first.copy_from_slice(&digest[..8]);
-            HASHED_ID_BIT | (u64::from_le_bytes(first) & (HASHED_ID_BIT - 1))
+            HASHED_PRODUCT_ID_BIT | (u64::from_le_bytes(first) & (HASHED_PRODUCT_ID_BIT - 1))
         }
     }
 }
@@ -148,14 +148,14 @@ pub(crate) fn counterparty_product_and_role(account: AccountId) -> Option<(u64, 
 pub struct Position {
     money: [Money; ROLES],
     /// One bit for each role that may be non-zero. A loan touches only a few roles, and only those are read.
-    touched: u32,
+    nonzero_role_bits: u32,
 }
 
 const _: () = assert!(ROLES <= 32, "each role has a bit");
 
 impl Default for Position {
     fn default() -> Self {
-        Self { money: [Money::ZERO; ROLES], touched: 0 }
+        Self { money: [Money::ZERO; ROLES], nonzero_role_bits: 0 }
     }
 }
 
@@ -176,7 +176,7 @@ impl Index<Role> for Position {
 
 impl IndexMut<Role> for Position {
     fn index_mut(&mut self, role: Role) -> &mut Money {
-        self.touched |= 1 << role.number();
+        self.nonzero_role_bits |= 1 << role.number();
         &mut self.money[usize::from(role.number())]
     }
 }
@@ -195,7 +195,7 @@ impl Position {
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         let mut change = *self;
-        for role in roles_from_bits(earlier.touched) {
+        for role in roles_from_bits(earlier.nonzero_role_bits) {
             change[role] -= earlier[role];
         }
         change
@@ -203,19 +203,19 @@ impl Position {
 
     /// Adds another position, role by role.
     pub fn add(&mut self, other: &Self) {
-        for role in roles_from_bits(other.touched) {
+        for role in roles_from_bits(other.nonzero_role_bits) {
             self[role] += other[role];
         }
     }
 
     /// Returns the sum of all roles, which is the negated amount paid out to external accounts.
     pub fn sum(&self) -> Money {
-        roles_from_bits(self.touched).map(|role| self[role]).sum()
+        roles_from_bits(self.nonzero_role_bits).map(|role| self[role]).sum()
     }
 }
 
 /// The slots of a product's control accounts, by role.
-pub(crate) type ControlSlots = [AccountSlot; ROLES];
+pub(crate) type ControlAccountSlots = [AccountSlot; ROLES];
 
 /// One transfer to be posted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -249,7 +249,7 @@ const ROLE_PAIRS_V5: [(Role, Role); 4] = [
 /// # Panics
 /// Panics if debits and credits differ.
 pub(crate) fn write_legs_for_change(
-    slots: &ControlSlots,
+    slots: &ControlAccountSlots,
     change: &Position,
     external: Option<(AccountSlot, Money)>,
     legs: &mut Vec<TransferLeg>,
@@ -259,7 +259,7 @@ pub(crate) fn write_legs_for_change(
 
 /// Writes the transfers that effect a change under behaviour versions 2 to 4.
 pub(crate) fn legs_before_v5(
-    slots: &ControlSlots,
+    slots: &ControlAccountSlots,
     change: &Position,
     external: Option<(AccountSlot, Money)>,
     legs: &mut Vec<TransferLeg>,
@@ -269,7 +269,7 @@ pub(crate) fn legs_before_v5(
 
 fn legs_with_role_pairs<const COUNT: usize>(
     pairs: [(Role, Role); COUNT],
-    slots: &ControlSlots,
+    slots: &ControlAccountSlots,
     change: &Position,
     external: Option<(AccountSlot, Money)>,
     legs: &mut Vec<TransferLeg>,
@@ -297,7 +297,7 @@ fn legs_with_role_pairs<const COUNT: usize>(
 /// # Panics
 /// Panics if debits and credits differ, which means that the change was miscalculated.
 pub(crate) fn match_legs_in_role_order(
-    slots: &ControlSlots,
+    slots: &ControlAccountSlots,
     change: &Position,
     external: Option<(AccountSlot, Money)>,
     legs: &mut Vec<TransferLeg>,
@@ -307,7 +307,7 @@ pub(crate) fn match_legs_in_role_order(
     legs.clear();
     let sides = || {
         let of_role = |role: Role| (slots[usize::from(role.number())], change[role]);
-        let sides = external.into_iter().chain(roles_from_bits(change.touched).map(of_role));
+        let sides = external.into_iter().chain(roles_from_bits(change.nonzero_role_bits).map(of_role));
         sides.filter(|(_, money)| !money.is_zero())
     };
     let mut debits = sides().filter(|(_, money)| money.is_positive());
@@ -327,7 +327,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_distinguish_products_and_roles() {
+    fn control_account_ids_distinguish_products_and_roles() {
         let principal = control_account(7, Role::Principal).get();
         assert_eq!(principal >> 64, u128::from(u64::MAX));
         assert_eq!(control_account(7, Role::InterestReceivable).get(), principal + 1);

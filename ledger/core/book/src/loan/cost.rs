@@ -7,7 +7,7 @@
 
 use super::conversion::from_schedule_money;
 use super::event::{Event, EventKind, changes_contractual_cash_flows};
-use super::event_behaviours::EventBehaviours;
+use super::event_behaviours::EventBehaviourVersions;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::record::Loan;
@@ -69,7 +69,7 @@ fn pay_amounts_due_through(lifecycle: &mut LoanLifecycle<'_>, until: Day) -> Opt
         let amount = due_that_day.map(|row| row.outstanding().total().or_zero()).sum();
         let kind = EventKind::Repay { amount, in_advance: None };
         lifecycle
-            .apply(&Event { id: 0, effective_on: on, sequence: 0, kind }, &EventBehaviours::default())
+            .apply(&Event { id: 0, effective_on: on, sequence: 0, kind }, &EventBehaviourVersions::default())
             .ok()?;
     }
     None

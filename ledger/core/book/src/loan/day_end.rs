@@ -13,7 +13,7 @@ pub const CHUNK_LOANS: usize = 16_384;
 
 /// Maximum number of timestamps per budget unit. They cover a loan's repricing, collection and automatic
 /// write-off, and its product's transfers if the chunk has no other loan of that product.
-const TIMESTAMPS_PER_UNIT: usize = 128;
+const TIMESTAMPS_PER_WORK_UNIT_MAX: usize = 128;
 
 /// [`TIMESTAMPS_PER_EVENT`] as a count.
 const EVENT_TIMESTAMP_COUNT: usize = 32;
@@ -21,21 +21,21 @@ const EVENT_TIMESTAMP_COUNT: usize = 32;
 const _: () = assert!(TIMESTAMPS_PER_EVENT == 32, "the two constants must be equal");
 
 const _: () = assert!(
-    3 * EVENT_TIMESTAMP_COUNT + ROLES <= TIMESTAMPS_PER_UNIT,
+    3 * EVENT_TIMESTAMP_COUNT + ROLES <= TIMESTAMPS_PER_WORK_UNIT_MAX,
     "a loan's timestamps must fit in one unit"
 );
 
 /// Number of product accruals, at one timestamp each, that use as much of a chunk as one loan.
-pub(crate) const PRODUCTS_PER_UNIT: usize = 64;
+pub(crate) const PRODUCT_ACCRUALS_PER_WORK_UNIT: usize = 64;
 
 const _: () = assert!(
-    2 * PRODUCTS_PER_UNIT <= TIMESTAMPS_PER_UNIT,
+    2 * PRODUCT_ACCRUALS_PER_WORK_UNIT <= TIMESTAMPS_PER_WORK_UNIT_MAX,
     "a partial unit is not counted, so it needs spare timestamps"
 );
 
 /// Number of timestamps reserved for a chunk: those of its units, plus the last day's accruals, which may
 /// exceed the budget.
-pub const TIMESTAMPS_PER_CHUNK: usize = CHUNK_LOANS * TIMESTAMPS_PER_UNIT + PRODUCTS_MAX;
+pub const TIMESTAMPS_PER_CHUNK: usize = CHUNK_LOANS * TIMESTAMPS_PER_WORK_UNIT_MAX + PRODUCTS_MAX;
 
 /// Maximum number of days that one day-end closes. Each day is closed in turn, but a date this far ahead is
 /// taken to be an input error.

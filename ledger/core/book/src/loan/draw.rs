@@ -8,7 +8,7 @@ use super::contract::InterestOn;
 use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::{LoanLifecycle, ScheduleStart};
 use super::money::Money;
-use super::reprice::{planned_level, prorated_planned_interest};
+use super::reprice::{planned_constant_amount, prorated_planned_interest};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
 use super::subsidy::ChargedDays;
@@ -26,7 +26,7 @@ impl LoanLifecycle<'_> {
         let starts_schedule = is_first || self.can_begin_new_schedule(on);
         self.cap_past_instalment_amounts(on, starts_schedule);
         if starts_schedule && !is_first {
-            self.fix_subsidies_before_grace_changes(on);
+            self.freeze_subsidies_for_grace_change(on);
             self.begin_schedule();
             self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
         }
@@ -58,19 +58,19 @@ impl LoanLifecycle<'_> {
             }
         }
         self.preserve_paid_principal();
-        self.raise_last_instalment_level();
+        self.raise_last_instalment_amount();
         self.add_down_payments(&before, &after);
         self.sort_rows();
         self.assign_interest_periods(self.first_due_after(on))?;
         if has_no_period {
-            self.start_restored_period(on);
+            self.set_period_start_after_redraw(on);
         }
         self.spread_deferred_interest(
             current,
             self.planned_interest_of_billing_row(current) - deferred_before,
         );
         self.movements.push((on, -amount));
-        self.charge_day_of_draw(amount, on);
+        self.charge_draw_day_interest(amount, on);
         if keeps_past {
             // The share of the draw that would have fallen on past instalments goes to the last instalment.
             self.recalculate_instalments(past, self.actual_balance_cutoff());
@@ -87,10 +87,10 @@ impl LoanLifecycle<'_> {
 
     /// Adds the interest for a draw's first day to the current instalment's `interest_settled`, if an earlier
     /// event on that day has moved the start of the current period to the next day.
-    fn charge_day_of_draw(&mut self, amount: Money, on: Day) {
-        let applies = self.event_behaviour.keeps_past_days_when_drawing() && !self.is_interest_fixed();
+    fn charge_draw_day_interest(&mut self, amount: Money, on: Day) {
+        let applies = self.event_behaviour.draw_keeps_past_interest() && !self.is_interest_fixed();
         let current =
-            self.current_instalment_index(on).filter(|index| applies && !self.accrues_nothing(*index));
+            self.current_instalment_index(on).filter(|index| applies && !self.is_interest_free_row(*index));
         let Some(index) = current else { return };
         let row = self.rows.get(index).filter(|row| on.plus_days(1) == Some(row.from));
         let Some((span, tomorrow)) = row.and_then(|row| Some((row.span?, row.from))) else { return };
@@ -100,7 +100,7 @@ impl LoanLifecycle<'_> {
             accrual::accrual_parameters(self.contract, self.rate_on(on)).factor(&span, on, tomorrow),
         );
         let interest = exact.round(self.contract);
-        self.keep_subsidy_fraction_of_added(index, interest);
+        self.record_combined_subsidy_fraction(index, interest);
         if let Some(row) = self.rows.get_mut(index) {
             row.interest_settled += interest;
         }
@@ -109,7 +109,7 @@ impl LoanLifecycle<'_> {
     /// Sets the start of the current period after a draw on a loan whose instalments a prepayment had removed.
     /// That prepayment has already charged interest for the earlier days. If it has charged for today too, the
     /// prepaid principal is still in today's balance, so the period starts tomorrow.
-    fn start_restored_period(&mut self, on: Day) {
+    fn set_period_start_after_redraw(&mut self, on: Day) {
         let accrues_on_balance =
             self.contract.interest_on == InterestOn::Balance && !self.is_interest_fixed();
         let is_prepaid_today =
@@ -117,7 +117,7 @@ impl LoanLifecycle<'_> {
         let latest_movement = self.movements.iter().map(|(day, _)| *day).fold(on, Day::max);
         let start = if accrues_on_balance && is_prepaid_today { latest_movement } else { on };
         let current = self.current_instalment_index(on).and_then(|index| self.rows.get_mut(index));
-        if let Some(row) = current.filter(|_| self.event_behaviour.keeps_past_days_when_drawing()) {
+        if let Some(row) = current.filter(|_| self.event_behaviour.draw_keeps_past_interest()) {
             (row.from, row.planned_from) = (row.from.max(start), row.planned_from.max(on));
         }
     }
@@ -140,7 +140,7 @@ impl LoanLifecycle<'_> {
     /// Lowers the level (the constant amount) of each past instalment to the amount that it billed. An instalment that
     /// billed less, because little principal was left, would otherwise be assigned principal of a new draw.
     fn cap_past_instalment_amounts(&mut self, on: Day, starts_schedule: bool) {
-        if !self.event_behaviour.keeps_past_days_when_drawing() {
+        if !self.event_behaviour.draw_keeps_past_interest() {
             return;
         }
         let is_past =
@@ -156,8 +156,7 @@ impl LoanLifecycle<'_> {
     /// Returns the number of rows that restructurings left before a bullet loan's current instalment. The
     /// plan has only that instalment.
     fn instalments_before_bullet(&self) -> usize {
-        if self.terms.amortisation != Amortisation::Bullet
-            || !self.event_behaviour.keeps_past_days_when_drawing()
+        if self.terms.amortisation != Amortisation::Bullet || !self.event_behaviour.draw_keeps_past_interest()
         {
             return 0;
         }
@@ -167,11 +166,11 @@ impl LoanLifecycle<'_> {
     /// Freezes the fixed interest that the current period has accrued by a day, so that interest added to the
     /// period accrues only over its remaining days.
     fn freeze_accrued_fixed_interest(&mut self, on: Day) {
-        if !self.is_interest_fixed() || !self.event_behaviour.keeps_past_days_when_drawing() {
+        if !self.is_interest_fixed() || !self.event_behaviour.draw_keeps_past_interest() {
             return;
         }
         let Some(index) = self.current_instalment_index(on) else { return };
-        self.keep_period_subsidy_fraction(index, ChargedDays::Before(on));
+        self.record_period_subsidy_fraction(index, ChargedDays::Before(on));
         if let Some(row) = self.rows.get_mut(index).filter(|row| row.from < on) {
             let [accrued, total] = [on, row.due_on]
                 .map(|until| accrual::round_interest(self.contract, &prorated_planned_interest(row, until)));
@@ -183,7 +182,7 @@ impl LoanLifecycle<'_> {
     /// Returns the index of the first instalment that takes a share of a draw spread over the whole term. An
     /// instalment due on the day of the draw is included.
     fn first_instalment_for_draw(&self, on: Day) -> usize {
-        if !self.contract.behaviour.includes_draws_of_due_days() {
+        if !self.contract.behaviour.bills_draw_on_same_day_instalment() {
             return self.first_due_after(on);
         }
         self.instalment_row_indices()
@@ -201,7 +200,7 @@ impl LoanLifecycle<'_> {
             .max();
         matches!(self.contract.terms.timing, Timing::Regular { .. })
             // A prepayment of all principal can have removed every instalment.
-            && last_due.map_or(self.event_behaviour.keeps_past_days_when_drawing(), |last| last <= on)
+            && last_due.map_or(self.event_behaviour.draw_keeps_past_interest(), |last| last <= on)
     }
 
     /// Starts a new schedule from the next draw, on the contractual terms and at the current rate.
@@ -226,7 +225,7 @@ impl LoanLifecycle<'_> {
         terms.disbursed_on = self.schedule_start_date();
         let mut planned = schedule(&terms).map_err(LoanStatus::Terms)?.instalments;
         let includes_due_day_draws = self.terms.later_draws == LaterDraws::WholeTerm
-            && self.contract.behaviour.includes_draws_of_due_days();
+            && self.contract.behaviour.bills_draw_on_same_day_instalment();
         if includes_due_day_draws {
             Self::plan_draws_on_due_dates(&terms, &mut planned)?;
         }
@@ -273,13 +272,13 @@ impl LoanLifecycle<'_> {
         row.interest_planned += interest;
         row.level = match row.level {
             Level::Total(total) if is_level => Level::Total(total + principal + interest),
-            Level::Total(_) | Level::Principal(_) => planned_level(row, is_level),
+            Level::Total(_) | Level::Principal(_) => planned_constant_amount(row, is_level),
         };
     }
 
     /// Raises the level (the constant amount) of the last equal instalment to that of the previous one, if it
     /// is planned smaller. The last instalment repays the remaining principal in any case.
-    fn raise_last_instalment_level(&mut self) {
+    fn raise_last_instalment_amount(&mut self) {
         let indices: Vec<usize> = self.instalment_row_indices().collect();
         let [.., before, last] = indices.as_slice() else { return };
         let before = self.rows.get(*before).map(|row| row.level);

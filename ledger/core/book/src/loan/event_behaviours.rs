@@ -8,9 +8,9 @@ use crate::behaviour::Behaviour;
 
 /// The versions of a loan's events, each with the sequence number of the first event accepted under it.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct EventBehaviours(Vec<(u64, Behaviour)>);
+pub(crate) struct EventBehaviourVersions(Vec<(u64, Behaviour)>);
 
-impl EventBehaviours {
+impl EventBehaviourVersions {
     /// Treats all events as accepted under one version.
     pub(crate) fn uniform(behaviour: Behaviour) -> Self {
         Self(vec![(0, behaviour)])

@@ -5,7 +5,7 @@
 //! A finding is not corruption. Acknowledged results never change, so the bank corrects them with new events.
 
 use super::control::{Position, Role};
-use super::event_behaviours::EventBehaviours;
+use super::event_behaviours::EventBehaviourVersions;
 use super::lifecycle::LoanLifecycle;
 use super::loans::Loans;
 use super::money::{Money, Parts};
@@ -77,15 +77,15 @@ impl Loans {
     /// Reviews up to `count` loans, starting at `first` in creation order.
     pub fn review_loans(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<LoanFinding> {
         let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
-        let slots = slots.filter(|slot| !self.register.has_moved_away(*slot));
+        let slots = slots.filter(|slot| !self.register.has_moved_to_other_shard(*slot));
         let review = |slot| {
             let as_of = self.today().max(self.register.record(slot).position_date());
-            self.finding_for(&self.loan_at(slot, accounts), as_of)
+            self.review_loan(&self.loan_at(slot, accounts), as_of)
         };
         slots.filter_map(review).collect()
     }
 
-    fn finding_for(&self, loan: &Loan, as_of: Day) -> Option<LoanFinding> {
+    fn review_loan(&self, loan: &Loan, as_of: Day) -> Option<LoanFinding> {
         let product = self.product_of(loan);
         // The audit reports a loan whose events cannot be folded.
         let mut state = loan.replay_events(&loan.events, as_of).ok()?.with_event_behaviour(self.behaviour);
@@ -93,7 +93,7 @@ impl Loans {
         let mut differences = ledger_differences(&state, &loan.posted, product, as_of);
         let mut rejection = None;
         if loan.contract.behaviour < Behaviour::NEWEST {
-            let newest = EventBehaviours::uniform(Behaviour::NEWEST);
+            let newest = EventBehaviourVersions::uniform(Behaviour::NEWEST);
             match LoanLifecycle::replay_with_behaviour_versions(&loan.contract, &loan.events, &newest, as_of)
             {
                 Ok(mut corrected) => {
@@ -168,8 +168,8 @@ fn ledger_differences(
     differences
 }
 
-fn sum_outstanding(state: &LoanLifecycle<'_>, is_included: impl Fn(&&Row) -> bool) -> Parts {
-    state.rows.iter().filter(is_included).map(Row::outstanding).sum()
+fn sum_outstanding(state: &LoanLifecycle<'_>, is_in_accrual_totals: impl Fn(&&Row) -> bool) -> Parts {
+    state.rows.iter().filter(is_in_accrual_totals).map(Row::outstanding).sum()
 }
 
 /// Returns the highest income from interest and penalties that invariant L4 in `docs/loans.md` allows, if the

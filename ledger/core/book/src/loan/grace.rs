@@ -26,12 +26,12 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether the period of an instalment is free of interest.
     pub(super) fn is_interest_free(&self, ordinal: usize) -> bool {
-        self.position_in_schedule(ordinal) < usize::from(self.grace_of_instalments().interest_free)
+        self.position_in_schedule(ordinal) < usize::from(self.grace_in_instalments().interest_free)
     }
 
     /// Returns whether a later instalment bills the interest of this one.
     pub(super) fn defers_interest(&self, ordinal: usize) -> bool {
-        self.position_in_schedule(ordinal) < usize::from(self.grace_of_instalments().interest)
+        self.position_in_schedule(ordinal) < usize::from(self.grace_in_instalments().interest)
             && !(self.event_behaviour.honours_interest_grace()
                 && self.instalment_row_indices().nth(ordinal.saturating_add(1)).is_none())
     }
@@ -42,15 +42,15 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns whether the row with this index accrues nothing between its due dates.
-    pub(super) fn accrues_nothing(&self, index: usize) -> bool {
+    pub(super) fn is_interest_free_row(&self, index: usize) -> bool {
         self.terms.grace.interest_free > 0
             && self.event_behaviour.honours_interest_grace()
             && self.is_interest_free(self.instalment_ordinal(index))
     }
 
     /// Returns the indices of the earlier rows whose interest is still deferred when an instalment starts.
-    pub(super) fn rows_deferred_to(&self, index: usize) -> Vec<usize> {
-        let grace = usize::from(self.grace_of_instalments().interest);
+    pub(super) fn rows_deferring_interest_to(&self, index: usize) -> Vec<usize> {
+        let grace = usize::from(self.grace_in_instalments().interest);
         if grace == 0 || !self.event_behaviour.honours_interest_grace() {
             return Vec::new();
         }
@@ -63,7 +63,7 @@ impl LoanLifecycle<'_> {
     /// Returns the exact interest that earlier periods have deferred to the instalment with this index.
     pub(super) fn exact_deferred_interest(&self, index: usize, as_of: Option<Day>) -> ExactInterest {
         let mut deferred = ExactInterest::default();
-        for earlier in self.rows_deferred_to(index) {
+        for earlier in self.rows_deferring_interest_to(index) {
             let Some(row) = self.rows.get(earlier) else { continue };
             deferred.add_exact(self.exact_interest_until(earlier, row.due_on, as_of));
             deferred = deferred.saturating_sub(row.due.interest);
@@ -84,13 +84,13 @@ impl LoanLifecycle<'_> {
     /// Ends the deferral of interest. The current instalment takes over what was deferred, and the earlier
     /// ones are closed as billed.
     pub(super) fn end_interest_deferral(&mut self, on: Day) {
-        if self.grace_of_instalments().interest == 0 || !self.event_behaviour.honours_interest_grace() {
+        if self.grace_in_instalments().interest == 0 || !self.event_behaviour.honours_interest_grace() {
             return;
         }
-        self.fix_subsidies_before_grace_changes(on);
+        self.freeze_subsidies_for_grace_change(on);
         if let Some(index) = self.current_instalment_index(on) {
             let deferred = self.deferred_interest(index);
-            self.keep_deferred_subsidy_fraction(index);
+            self.record_deferred_subsidy_fraction(index);
             if let Some(row) = self.rows.get_mut(index) {
                 row.interest_settled += deferred;
             }
@@ -113,9 +113,9 @@ impl LoanLifecycle<'_> {
 
     /// Freezes the billed subsidies before the grace period changes. After a rate change, a row's subsidy
     /// depends on which periods deferred interest to that row.
-    pub(super) fn fix_subsidies_before_grace_changes(&mut self, on: Day) {
+    pub(super) fn freeze_subsidies_for_grace_change(&mut self, on: Day) {
         if self.subsidises_by_day && self.contract.terms.grace.interest > 0 {
-            self.fix_billed_subsidies(on);
+            self.freeze_billed_subsidies(on);
         }
     }
 
@@ -156,7 +156,7 @@ impl LoanLifecycle<'_> {
     /// Returns the index of the instalment that bills the deferred interest, unless it precedes instalment
     /// `first`.
     pub(super) fn deferred_interest_billing_row(&self, first: usize) -> Option<usize> {
-        let grace = usize::from(self.grace_of_instalments().interest);
+        let grace = usize::from(self.grace_in_instalments().interest);
         let ordinal = self.schedule_start().instalments.saturating_add(grace);
         let is_pending = grace > 0 && first <= ordinal && self.event_behaviour.honours_interest_grace();
         is_pending.then(|| self.instalment_row_indices().nth(ordinal)).flatten()
@@ -179,7 +179,7 @@ impl LoanLifecycle<'_> {
         let days_of = |index: usize| self.rows.get(index).map(|row| (index, row.planned_days()));
         let accruing = self.instalment_row_indices().skip(first).filter(|index| *index <= billing);
         let days: Vec<(usize, u64)> =
-            accruing.filter(|index| !self.accrues_nothing(*index)).filter_map(days_of).collect();
+            accruing.filter(|index| !self.is_interest_free_row(*index)).filter_map(days_of).collect();
         let total = days.iter().fold(0_u64, |sum, (_, days)| sum.saturating_add(*days));
         let mut moved = Money::ZERO;
         for (index, days) in days.into_iter().filter(|(index, _)| *index < billing) {
@@ -216,7 +216,7 @@ impl LoanLifecycle<'_> {
     /// Shortens the deferral of interest if a prepayment has removed the instalment that was to bill it. A schedule
     /// whose last instalment defers its interest cannot be planned again.
     pub(super) fn end_interest_grace_before_last_instalment(&mut self) {
-        if self.event_behaviour.honours_interest_grace() && self.grace_of_instalments().interest > 0 {
+        if self.event_behaviour.honours_interest_grace() && self.grace_in_instalments().interest > 0 {
             let count = self.instalment_row_indices().skip(self.schedule_start().instalments).count();
             let grace_max = u16::try_from(count.saturating_sub(1)).unwrap_or(u16::MAX);
             self.terms.grace.interest = self.terms.grace.interest.min(grace_max);
@@ -226,7 +226,7 @@ impl LoanLifecycle<'_> {
     /// Returns the keys of the instalments that must not be removed even if nothing is due on them, because the
     /// grace period is measured in instalments.
     pub(super) fn rows_in_grace(&self) -> Vec<u32> {
-        let grace = self.grace_of_instalments();
+        let grace = self.grace_in_instalments();
         let count = usize::from(grace.interest.max(grace.interest_free));
         let count = if self.event_behaviour.honours_interest_grace() { count } else { 0 };
         let indices = self.instalment_row_indices().skip(self.schedule_start().instalments).take(count);

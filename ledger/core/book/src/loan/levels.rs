@@ -9,7 +9,7 @@ use super::contract::InterestOn;
 use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
-use super::reprice::planned_level;
+use super::reprice::planned_constant_amount;
 use super::row::{Level, Row};
 use super::status::LoanStatus;
 use fen_terms::{Amortisation, Day, Factor, Grace, Rate, Terms, Timing, level, schedule};
@@ -17,7 +17,11 @@ use num_traits::Signed;
 
 impl LoanLifecycle<'_> {
     /// Solves the levels of the instalments from index `first` for the principal that they must repay.
-    pub(super) fn solve_instalment_levels(&mut self, first: usize, rate: Rate) -> Result<(), LoanStatus> {
+    pub(super) fn solve_equal_instalment_amounts(
+        &mut self,
+        first: usize,
+        rate: Rate,
+    ) -> Result<(), LoanStatus> {
         let indices: Vec<usize> = self.instalment_row_indices().skip(first).collect();
         let before: Money = (self.instalment_row_indices().take(first))
             .filter_map(|index| self.rows.get(index))
@@ -68,7 +72,9 @@ impl LoanLifecycle<'_> {
             indices.iter().zip(&planned.instalments).zip(settled).enumerate()
         {
             let is_level = is_equal && ordinal >= usize::from(grace.principal);
-            if level.is_some() && self.rows.get(*index).is_some_and(|row| self.keeps_its_level(row, level)) {
+            if level.is_some()
+                && self.rows.get(*index).is_some_and(|row| self.keeps_instalment_amount(row, level))
+            {
                 continue;
             }
             let Some(row) = self.rows.get_mut(*index) else { continue };
@@ -80,7 +86,7 @@ impl LoanLifecycle<'_> {
             row.planned_from = row.from;
             row.level = match level {
                 Some(level) if is_level => Level::Total(level + settled),
-                Some(_) | None => planned_level(row, is_level),
+                Some(_) | None => planned_constant_amount(row, is_level),
             };
         }
         self.plan_deferred_interest(first);
@@ -109,7 +115,7 @@ impl LoanLifecycle<'_> {
     ) -> Option<Money> {
         let as_of = self.actual_balance_cutoff();
         let rows = || indices.iter().filter_map(|index| Some((*index, self.rows.get(*index)?)));
-        let is_unchanged = |(_, row): &(usize, &Row)| self.keeps_its_level(row, new_level);
+        let is_unchanged = |(_, row): &(usize, &Row)| self.keeps_instalment_amount(row, new_level);
         let unsettled =
             |(_, row): (usize, &Row)| row.principal_scheduled() - self.principal_settled_before_draw(row);
         let unchanged_principal: Money = rows().filter(is_unchanged).map(unsettled).sum();
@@ -144,7 +150,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether an instalment stays unchanged when a new level is solved, because it was paid in advance,
     /// either in full or beyond that level.
-    fn keeps_its_level(&self, row: &Row, new_level: Option<Money>) -> bool {
+    fn keeps_instalment_amount(&self, row: &Row, new_level: Option<Money>) -> bool {
         let principal = row.paid.principal - self.principal_settled_before_draw(row);
         let exceeds_level = new_level.is_some_and(|level| principal + row.paid.interest >= level);
         principal.is_positive() && (exceeds_level || row.is_settled())

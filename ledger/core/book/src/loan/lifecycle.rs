@@ -26,13 +26,13 @@ use super::contract::{Contract, InterestOn, Prepayment};
 use super::conversion::from_schedule_money;
 use super::deferred_fee::FeeAmortisation;
 use super::event::{ChargeKind, Event, EventId, EventKind};
-use super::event_behaviours::EventBehaviours;
+use super::event_behaviours::EventBehaviourVersions;
 use super::money::{Component, Money, Parts};
 use super::rate_reversal::PlanBeforeRateChange;
 use super::row::{Level, Row, RowKind};
 use super::sale::SalePriceAndGain;
 use super::status::LoanStatus;
-use crate::bank_ids::is_bank_id;
+use crate::bank_ids::is_bank_generated_id;
 use crate::behaviour::Behaviour;
 use fen_terms::{Day, Draw, Percent, Rate, Span, Terms};
 use num_rational::BigRational;
@@ -199,7 +199,7 @@ pub struct LoanLifecycle<'a> {
     /// Whether a charge-off has frozen the schedule, so that late payments do not lower its interest.
     pub(super) is_schedule_frozen: bool,
     /// The subsidised fraction of each row's `interest_settled`, by row key. See `subsidy/fraction.rs`.
-    pub(super) set_aside_subsidy_fractions: BTreeMap<u32, BigRational>,
+    pub(super) frozen_interest_subsidy_fractions: BTreeMap<u32, BigRational>,
     /// The loan's highest days past due while a row's interest was unpaid, by row key. See `suspense.rs`.
     pub(super) interest_days_past_due_max: BTreeMap<u32, u32>,
     /// The loan's highest days past due while a row's penalties were unpaid, by row key.
@@ -226,14 +226,14 @@ impl<'a> LoanLifecycle<'a> {
     /// Returns the status of the first invalid event. Only the new event of the current command is ever
     /// rejected this way.
     pub fn fold(contract: &'a Contract, events: &[Event], as_of: Day) -> Result<Self, LoanStatus> {
-        Self::replay_with_behaviour_versions(contract, events, &EventBehaviours::default(), as_of)
+        Self::replay_with_behaviour_versions(contract, events, &EventBehaviourVersions::default(), as_of)
     }
 
     /// Like [`Self::fold`], for events that may be of later behaviour versions than the contract.
     pub(crate) fn replay_with_behaviour_versions(
         contract: &'a Contract,
         events: &[Event],
-        behaviours: &EventBehaviours,
+        behaviours: &EventBehaviourVersions,
         as_of: Day,
     ) -> Result<Self, LoanStatus> {
         let mut ordered: Vec<&Event> = events.iter().collect();
@@ -289,7 +289,7 @@ impl<'a> LoanLifecycle<'a> {
             fixed_subsidies: BTreeMap::new(),
             subsidises_by_day: false,
             is_schedule_frozen: false,
-            set_aside_subsidy_fractions: BTreeMap::new(),
+            frozen_interest_subsidy_fractions: BTreeMap::new(),
             interest_days_past_due_max: BTreeMap::new(),
             penalty_days_past_due_max: BTreeMap::new(),
             waived_penalties: Vec::new(),
@@ -303,7 +303,11 @@ impl<'a> LoanLifecycle<'a> {
     }
 
     /// Applies an event after all earlier ones.
-    pub(super) fn apply(&mut self, event: &Event, behaviours: &EventBehaviours) -> Result<(), LoanStatus> {
+    pub(super) fn apply(
+        &mut self,
+        event: &Event,
+        behaviours: &EventBehaviourVersions,
+    ) -> Result<(), LoanStatus> {
         let on = event.takes_effect_on();
         if self.draws.is_empty() && !matches!(event.kind, EventKind::Disburse { .. }) {
             return Err(LoanStatus::EventMustNotPrecedeDisbursement);
@@ -318,7 +322,7 @@ impl<'a> LoanLifecycle<'a> {
         // A sale fixes the accrued interest as it is posted at that time.
         self.posting_behaviour = self.posting_behaviour.max(self.event_behaviour);
         self.finalise_instalments_before(on);
-        self.mark_unpaid_rows(on);
+        self.record_peak_days_past_due(on);
         if !matches!(event.kind, EventKind::ChangeRate { .. }) {
             self.plan_before_rate_change = None;
         }
@@ -342,7 +346,7 @@ impl<'a> LoanLifecycle<'a> {
             }
             EventKind::Charge { kind, amount, due_on } => {
                 self.add_charge(event.id, kind, amount, due_on);
-                self.use_overpaid_by_origin();
+                self.apply_overpayments_by_paid_date();
             }
             EventKind::Waive { charge } => {
                 effect.parts = self.waive_charges(on, |state| state.waive_charge(charge))?;
@@ -395,7 +399,7 @@ impl<'a> LoanLifecycle<'a> {
             self.watched = None;
             self.fee_schedules.clear();
         }
-        self.watch_after_concession(on, self.days_past_due(on));
+        self.start_probation_after_concession(on, self.days_past_due(on));
         self.add_draw_to_schedule(amount, on)?;
         self.assign_subsidy_to_rows();
         let withheld = self.withhold_from_draw(amount, on);
@@ -407,7 +411,7 @@ impl<'a> LoanLifecycle<'a> {
     fn apply_rate(&mut self, rate: Percent, effect: &mut Effect) -> Result<(), LoanStatus> {
         let (on, watched) = (effect.on, self.watched);
         self.amend_schedule(effect, |state| state.change_rate(rate, on))?;
-        if is_bank_id(effect.event) {
+        if is_bank_generated_id(effect.event) {
             self.watched = watched;
         }
         Ok(())

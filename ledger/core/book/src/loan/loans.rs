@@ -1,9 +1,9 @@
 //! The loan state of a book: products, the loan register and the business date.
 
 use super::bank_days::{BankDays, calendar_day};
-use super::compact::{CompactLoanState, CompactTerms};
+use super::compact::{CompactLoanState, CompactLoanTerms};
 use super::control::{
-    ControlSlots, Position, ROLES, Role, control_account, control_product_bits,
+    ControlAccountSlots, Position, ROLES, Role, control_account, control_product_bits,
     counterparty_product_and_role, product_bits,
 };
 use super::event::{Event, EventId};
@@ -30,7 +30,7 @@ pub(crate) struct ProductVersions {
     /// All versions, oldest first.
     pub(crate) versions: Vec<Product>,
     /// The slots of the product's control accounts.
-    pub(crate) controls: ControlSlots,
+    pub(crate) controls: ControlAccountSlots,
     /// The sum of its loans' positions.
     pub(crate) posted: Position,
     /// The amounts that external parties have paid or been paid to settle their shares of the loans.
@@ -40,8 +40,8 @@ pub(crate) struct ProductVersions {
     /// The number of borrowers with an outstanding balance.
     pub(crate) borrowers: u32,
     /// The exposure and the number of borrowers, in that order, that other shards may hold; see
-    /// [`crate::Book::set_remote_usage`].
-    pub(crate) elsewhere: [i128; 2],
+    /// [`crate::Book::set_remote_product_usage`].
+    pub(crate) remote_usage: [i128; 2],
     /// The subsidy cap in use, by borrower. Borrowers who use none are omitted.
     pub(crate) subsidies: BTreeMap<u128, Money>,
     /// The interest that the loans have accrued but not billed.
@@ -114,7 +114,7 @@ impl Loans {
     /// Returns whether only the book itself may post to an account. This applies to all control accounts,
     /// except that an external party's settlement account accepts immediately posted transfers.
     #[inline]
-    pub(crate) fn is_closed_to_clients(&self, account: AccountId, is_reservation: bool) -> bool {
+    pub(crate) fn is_restricted_control_account(&self, account: AccountId, is_reservation: bool) -> bool {
         let is_settled = || {
             self.behaviour.settles_counterparties_by_transfer()
                 && counterparty_product_and_role(account).is_some()
@@ -166,7 +166,7 @@ impl Loans {
     /// Returns whether an operation with this id was applied to any of the loans.
     pub fn holds_event(&self, id: EventId) -> bool {
         let event = self.register.events.find_slot(id).map(|event| self.register.events.record(event));
-        event.is_some_and(|event| !self.register.record(event.loan).has_moved_away())
+        event.is_some_and(|event| !self.register.record(event.loan).has_moved_to_other_shard())
     }
 
     /// Returns a loan with its events.
@@ -232,7 +232,7 @@ impl Loans {
             events: self.register.events_of(slot, accounts),
             posted,
             unbilled,
-            first_unpaid_on: None,
+            oldest_unpaid_due_date: None,
             subsidy_held: Money::ZERO,
             behaviour: record.behaviour_version(),
             event_behaviours: self.register.event_behaviours_of(slot),
@@ -254,7 +254,7 @@ impl Loans {
     /// Returns an applied operation and its timestamp.
     pub fn order(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOrder, Timestamp)> {
         let event = self.register.events.find_slot(id)?;
-        Some((self.register.order_at(event, accounts), self.register.events.record(event).timestamp))
+        Some((self.register.operation_at(event, accounts), self.register.events.record(event).timestamp))
     }
 
     /// Computes a loan's state as of the business date.
@@ -336,7 +336,7 @@ impl Loans {
             settled: Position::default(),
             exposure: Money::ZERO,
             borrowers: 0,
-            elsewhere: [0; 2],
+            remote_usage: [0; 2],
             subsidies: BTreeMap::new(),
             accruals: ProductUnbilledInterest::default(),
             announces_rates: false,
@@ -370,8 +370,10 @@ impl Loans {
         let slots: Vec<LoanSlot> = expanded.map(|(slot, _)| *slot).collect();
         for slot in slots {
             let before = *self.register.record(slot);
-            if !before.has_moved_away() && before.wakes_on().is_none_or(|day| day > tomorrow) {
-                self.register.records.get_mut(to_usize(slot)).set_wakes_on(Some(tomorrow));
+            if !before.has_moved_to_other_shard()
+                && before.next_processing_day().is_none_or(|day| day > tomorrow)
+            {
+                self.register.records.get_mut(to_usize(slot)).set_next_processing_day(Some(tomorrow));
                 self.register.update_indexes(slot, &before, accounts);
             }
         }
@@ -387,23 +389,23 @@ impl Loans {
     ) -> Result<LoanEvaluation, LoanStatus> {
         let state_of = LoanLifecycle { posting_behaviour: behaviour, ..loan.replay_events(events, as_of)? };
         let is_derecognised = state_of.charged_off.is_some() || state_of.sold.is_some();
-        let ordinary =
-            if loan.line.is_none() { CompactTerms::from_contract(&loan.contract, product) } else { None };
+        let compact_terms =
+            if loan.line.is_none() { CompactLoanTerms::from_contract(&loan.contract, product) } else { None };
         Ok(LoanEvaluation {
             position: position(&state_of, product, as_of),
             exposure: if is_derecognised { Money::ZERO } else { state_of.outstanding().principal },
-            wakes_on: next_change(&state_of, product, as_of),
-            compact: ordinary
-                .and_then(|ordinary| CompactLoanState::from_lifecycle(&state_of, &ordinary, as_of)),
+            next_processing_day: next_change(&state_of, product, as_of),
+            compact: compact_terms
+                .and_then(|compact_terms| CompactLoanState::from_lifecycle(&state_of, &compact_terms, as_of)),
             unbilled: state_of.unbilled_accrual(product, as_of),
             subsidy_held: state_of.subsidy_reserved(),
-            first_unpaid_on: state_of.first_unpaid_on(),
+            oldest_unpaid_due_date: state_of.oldest_unpaid_due_date(),
         })
     }
 
     /// Evaluates a loan after its last event. If its schedule reclaims subsidy that it had released to the
     /// borrower's other loans, the claim is limited to what those loans leave of the cap.
-    pub(crate) fn evaluate_within_cap(
+    pub(crate) fn evaluate_within_subsidy_cap(
         &self,
         loan: &mut Loan,
         product: &Product,
@@ -489,7 +491,7 @@ impl Loans {
 
     /// Creates the record for the loan that an operation opens.
     pub(crate) fn open(&mut self, operation: &LoanOrder, accounts: &Accounts) -> LoanSlot {
-        let opening = opening_of(operation);
+        let opening = loan_opening_of(operation);
         let account =
             accounts.slot_of(opening.account_id).expect("a planned event's borrower account exists");
         let entry = self.products.get(&opening.product_id).expect("a planned event's product exists");
@@ -507,7 +509,7 @@ impl Loans {
         account: AccountSlot,
     ) -> LoanSlot {
         let record = LoanRecord::new(operation.loan_id, account, agreement);
-        self.register.add(record, opening_of(operation).facts.into())
+        self.register.add(record, loan_opening_of(operation).facts.into())
     }
 
     /// Stores the new evaluation of an expanded loan: its position, its product's totals and its calendar entry.
@@ -524,18 +526,18 @@ impl Loans {
         self.update_accruals(loan.product_id, &loan.unbilled, &evaluation.unbilled);
         let before = *self.register.record(slot);
         let record = self.register.records.get_mut(to_usize(slot));
-        record.set_wakes_on(evaluation.wakes_on);
+        record.set_next_processing_day(evaluation.next_processing_day);
         if let Some(compact) = &evaluation.compact {
             record.set_compact(compact);
-            self.register.remove_expanded(slot);
+            self.register.remove_expanded_loan(slot);
         } else {
             let delta = evaluation.subsidy_held - loan.subsidy_held;
             record.set_expanded(evaluation.exposure, as_of, loan.contract.subsidy_room, self.behaviour);
             (loan.posted, loan.behaviour) = (evaluation.position, self.behaviour);
-            loan.first_unpaid_on = evaluation.first_unpaid_on;
+            loan.oldest_unpaid_due_date = evaluation.oldest_unpaid_due_date;
             (loan.unbilled, loan.subsidy_held) = (evaluation.unbilled.clone(), evaluation.subsidy_held);
             let (product_id, account_id) = (loan.product_id, loan.account_id);
-            self.register.insert_expanded(slot, loan);
+            self.register.insert_expanded_loan(slot, loan);
             self.record_subsidy_usage(product_id, account_id, delta);
         }
         self.update_totals(slot, &before, &change, accounts);
@@ -545,7 +547,7 @@ impl Loans {
     pub(crate) fn store_compact_state(
         &mut self,
         slot: LoanSlot,
-        (compact, wakes_on): (&CompactLoanState, Option<Day>),
+        (compact, next_processing_day): (&CompactLoanState, Option<Day>),
         change: &Position,
         (earned_before, earns): (&UnbilledAccrual, &UnbilledAccrual),
         accounts: &Accounts,
@@ -555,7 +557,7 @@ impl Loans {
         let before = *self.register.record(slot);
         let record = self.register.records.get_mut(to_usize(slot));
         record.set_compact(compact);
-        record.set_wakes_on(wakes_on);
+        record.set_next_processing_day(next_processing_day);
         self.update_totals(slot, &before, change, accounts);
     }
 
@@ -566,7 +568,7 @@ impl Loans {
     }
 
     fn update_totals(&mut self, slot: LoanSlot, before: &LoanRecord, change: &Position, accounts: &Accounts) {
-        self.advance_wake_date(slot, accounts);
+        self.move_processing_day_to_repricing(slot, accounts);
         let borrowers = self.register.update_indexes(slot, before, accounts);
         let owed = self.register.record(slot).principal_towards_limits();
         let product_id = self.register.agreement(slot).product_id;
@@ -579,23 +581,25 @@ impl Loans {
 
     /// Removes a loan from the day-end calendar until its next event.
     pub(crate) fn unschedule_day_end(&mut self, slot: LoanSlot) {
-        self.register.records.get_mut(to_usize(slot)).set_wakes_on(None);
+        self.register.records.get_mut(to_usize(slot)).set_next_processing_day(None);
     }
 
     /// Returns the first date on which any loan changes without an event.
-    pub(crate) fn next_wake_date(&mut self) -> Option<Day> {
+    pub(crate) fn earliest_processing_day(&mut self) -> Option<Day> {
         let records = &self.register.records;
-        self.register.calendar.first_day(|slot| records.get(to_usize(slot)).wakes_on())
+        self.register.calendar.first_day(|slot| records.get(to_usize(slot)).next_processing_day())
     }
 
     /// Takes the loans that change on a date without an event, up to the given limit.
     pub(crate) fn take_loans_due_for_day_end(&mut self, day: Day, limit: usize) -> Vec<LoanSlot> {
         let records = &self.register.records;
-        self.register.calendar.take_loans_waking_on(day, limit, |slot| records.get(to_usize(slot)).wakes_on())
+        self.register
+            .calendar
+            .take_loans_scheduled_on(day, limit, |slot| records.get(to_usize(slot)).next_processing_day())
     }
 }
 
-fn opening_of(operation: &LoanOrder) -> &Opening {
+fn loan_opening_of(operation: &LoanOrder) -> &Opening {
     let (LoanAction::OpenLine(opening) | LoanAction::Disburse(opening)) = &operation.act else {
         panic!("only a line opening or a disbursement creates a loan")
     };
@@ -607,7 +611,7 @@ fn opening_of(operation: &LoanOrder) -> &Opening {
 pub(crate) struct LoanEvaluation {
     pub(crate) position: Position,
     pub(crate) exposure: Money,
-    pub(crate) wakes_on: Option<Day>,
+    pub(crate) next_processing_day: Option<Day>,
     /// The compact state, if the loan can still be represented by one.
     pub(crate) compact: Option<CompactLoanState>,
     /// The unbilled interest.
@@ -615,5 +619,5 @@ pub(crate) struct LoanEvaluation {
     /// The part of the borrower's subsidy cap that the loan uses.
     pub(crate) subsidy_held: Money,
     /// The due date of the oldest unsettled row, if the loan is open.
-    pub(crate) first_unpaid_on: Option<Day>,
+    pub(crate) oldest_unpaid_due_date: Option<Day>,
 }

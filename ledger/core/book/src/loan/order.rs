@@ -400,7 +400,7 @@ fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
 }
 
 impl FieldWriter {
-    pub(crate) fn write_loan_order(&mut self, order: &LoanOrder) {
+    pub(crate) fn write_loan_operation(&mut self, order: &LoanOrder) {
         self.u128(order.id);
         self.u128(order.loan_id);
         self.date(order.effective_on);

@@ -25,7 +25,7 @@ impl LoanLifecycle<'_> {
 
     /// Uses the overpaid balance to pay newly owed amounts, dating each part on the day it was originally
     /// paid.
-    pub(super) fn use_overpaid_by_origin(&mut self) {
+    pub(super) fn apply_overpayments_by_paid_date(&mut self) {
         let origins = core::mem::take(&mut self.overpaid_from);
         for (index, on, amount) in origins {
             let available = amount.min(self.overpaid);

@@ -13,7 +13,7 @@ use super::row::Row;
 use fen_terms::Day;
 
 /// The maximum number of rows for which debug builds check results against the reference definition.
-const ROWS_CHECKED_MAX: usize = 24;
+const DEBUG_CHECKED_ROWS_MAX: usize = 24;
 
 /// An index of a loan's balance by day.
 pub(super) struct LoanBalanceByDay {
@@ -88,7 +88,11 @@ impl LoanBalanceByDay {
 
     /// Returns the intervals in which neither the balance nor the rate changes. See
     /// [`LoanLifecycle::constant_balance_intervals`].
-    pub(super) fn constant_intervals(&self, from: Day, to: Day) -> impl Iterator<Item = (Day, Day)> {
+    pub(super) fn constant_rate_balance_intervals(
+        &self,
+        from: Day,
+        to: Day,
+    ) -> impl Iterator<Item = (Day, Day)> {
         let first = self.changes.partition_point(|day| *day <= from);
         let within = self.changes.iter().copied().skip(first).take_while(move |day| *day < to);
         let ends = within.clone().chain((from < to).then_some(to));
@@ -115,7 +119,7 @@ impl LoanBalanceByDay {
             InterestOn::Balance => owed,
         };
         debug_assert!(
-            state.rows.len() > ROWS_CHECKED_MAX
+            state.rows.len() > DEBUG_CHECKED_ROWS_MAX
                 || interest_base == state.accruing_balance_on(day, self.as_of),
             "the running sums match the rows"
         );

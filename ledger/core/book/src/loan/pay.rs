@@ -249,7 +249,7 @@ impl LoanLifecycle<'_> {
     fn outstanding_principal(&self) -> Money {
         let credited: Money = self.rows.iter().map(|row| row.credited - row.credited_open()).sum();
         let settled: Money = self.rows.iter().map(|row| row.paid.principal + row.written_off.principal).sum();
-        let waived = |row: &Row| row.principal_scheduled_cleared() - row.principal_scheduled_paid();
+        let waived = |row: &Row| row.principal_paid_or_waived() - row.principal_scheduled_paid();
         self.drawn() + credited - settled - self.rows.iter().map(waived).sum::<Money>()
     }
 
@@ -323,9 +323,9 @@ impl LoanLifecycle<'_> {
                 if !remaining.is_positive() {
                     return Ok(Money::ZERO);
                 }
-                let advance = self.withdraw_advance_payments(on);
+                let advance = self.unallocate_advance_payments(on);
                 let rest = self.prepay_principal(remaining, on, effect)?;
-                let rest = rest + self.restore_advance_payments(&advance, effect);
+                let rest = rest + self.reallocate_advance_payments(&advance, effect);
                 // The prepayment restarts the period, which lowers the payoff amount if that includes the whole
                 // period's interest.
                 let rest = rest + self.settle_if_covered_by_advance(effect);
@@ -392,7 +392,7 @@ impl LoanLifecycle<'_> {
         row.due.interest += row.subsidised;
         row.level = Level::Principal(paid.principal);
         effect.parts += paid;
-        self.keep_period_subsidy_fraction(current, ChargedDays::Before(counts_from));
+        self.record_period_subsidy_fraction(current, ChargedDays::Before(counts_from));
         self.movements.push((counts_from, paid.principal));
         if let Some(current) = self.rows.get_mut(current)
             && (keeps_accrued || paid.interest == interest)

@@ -20,7 +20,7 @@ type DueDateKey = (u32, Day, u16);
 
 /// Whether a loan is part of the portfolio.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum PortfolioStatus {
+pub(crate) enum LoanPortfolioStatus {
     /// The borrower owes the bank something.
     Open,
     /// Nothing is owed: the loan is repaid or undrawn.
@@ -33,7 +33,7 @@ pub(crate) enum PortfolioStatus {
 /// A loan's repayment performance at the start of a day.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LoanPerformance {
-    pub(crate) holding: PortfolioStatus,
+    pub(crate) portfolio_status: LoanPortfolioStatus,
     pub(crate) first_drawn_on: Option<Day>,
     pub(crate) drawn: Money,
     /// The outstanding principal or, for a loan that was written off, the principal lost.
@@ -67,20 +67,20 @@ fn principal_and_interest(parts: &Parts) -> Money {
 }
 
 impl LoanLifecycle<'_> {
-    fn portfolio_status(&self) -> PortfolioStatus {
+    fn portfolio_status(&self) -> LoanPortfolioStatus {
         if self.charged_off.is_some() || self.written_off_on.is_some() {
-            PortfolioStatus::WrittenOff
+            LoanPortfolioStatus::WrittenOff
         } else if self.sold.is_some() {
-            PortfolioStatus::Sold
+            LoanPortfolioStatus::Sold
         } else if self.outstanding().total().is_positive() {
-            PortfolioStatus::Open
+            LoanPortfolioStatus::Open
         } else {
-            PortfolioStatus::Repaid
+            LoanPortfolioStatus::Repaid
         }
     }
 
     /// Returns the due date of the oldest unsettled row, if the loan is an open asset of the bank.
-    pub(crate) fn first_unpaid_on(&self) -> Option<Day> {
+    pub(crate) fn oldest_unpaid_due_date(&self) -> Option<Day> {
         let is_asset = self.charged_off.is_none() && self.written_off_on.is_none() && self.sold.is_none();
         self.rows.iter().find(|row| is_asset && !row.is_settled()).map(|row| row.due_on)
     }
@@ -93,7 +93,7 @@ impl LoanLifecycle<'_> {
     }
 
     fn performance(&self, first: Day, as_of: Day, is_restructured: bool) -> LoanPerformance {
-        let holding = self.portfolio_status();
+        let portfolio_status = self.portfolio_status();
         let paid: Parts = self.rows.iter().map(|row| row.paid).sum();
         let principal = match (&self.charged_off, self.written_off_on) {
             (Some(charged_off), _) => charged_off.outstanding.principal,
@@ -105,22 +105,24 @@ impl LoanLifecycle<'_> {
             self.written_off_on,
             self.sold.as_ref().map(|sold| sold.on),
         ];
-        let unpaid = || self.rows.iter().filter(|row| holding == PortfolioStatus::Open && !row.is_settled());
+        let unpaid = || {
+            self.rows.iter().filter(|row| portfolio_status == LoanPortfolioStatus::Open && !row.is_settled())
+        };
         let next_due_on = unpaid().map(|row| row.due_on).find(|due_on| *due_on >= as_of);
         let unpaid_on = |day: Day| -> Money {
             unpaid().filter(|row| row.due_on == day).map(|row| row.outstanding().total()).sum()
         };
-        let due_later = if holding == PortfolioStatus::Repaid {
+        let due_later = if portfolio_status == LoanPortfolioStatus::Repaid {
             self.originally_due_between(as_of, Day::MAX)
         } else {
             Money::ZERO
         };
         LoanPerformance {
-            holding,
+            portfolio_status,
             first_drawn_on: self.draws.first().map(|draw| draw.on),
             drawn: self.drawn(),
             principal,
-            overdue_since: self.first_unpaid_on().filter(|due_on| *due_on < as_of),
+            overdue_since: self.oldest_unpaid_due_date().filter(|due_on| *due_on < as_of),
             overdue: unpaid().filter(|row| row.due_on < as_of).map(|row| row.outstanding().total()).sum(),
             next_due: next_due_on.map(|day| (day, unpaid_on(day))),
             is_restructured,
@@ -136,10 +138,12 @@ impl Loans {
     /// Returns the due date of an open loan's oldest unsettled instalment. It neither folds the loan nor
     /// calculates its schedule, so that a work list can scan all loans.
     #[inline]
-    pub(crate) fn first_unpaid_on(&self, slot: LoanSlot) -> Option<Day> {
+    pub(crate) fn oldest_unpaid_due_date(&self, slot: LoanSlot) -> Option<Day> {
         match self.register.record(slot).compact_state() {
-            Some(compact) => compact.first_unpaid_on(self.register.agreement(slot).ordinary.as_ref()?),
-            None => self.register.expanded.get(&slot)?.first_unpaid_on,
+            Some(compact) => {
+                compact.oldest_unpaid_due_date(self.register.agreement(slot).compact_terms.as_ref()?)
+            }
+            None => self.register.expanded.get(&slot)?.oldest_unpaid_due_date,
         }
     }
 
@@ -148,18 +152,19 @@ impl Loans {
     #[inline]
     pub(crate) fn for_each_open(&self, mut visit: impl FnMut(LoanSlot, LoanId, Money, Day)) {
         let mut cache: Vec<Option<(DueDateKey, Option<Day>)>> = vec![None; DUE_DATES_CACHED];
-        let served = self.register.records.resident_records().filter(|(_, record)| !record.has_moved_away());
+        let served =
+            self.register.records.resident_records().filter(|(_, record)| !record.has_moved_to_other_shard());
         served.for_each(|(index, record)| {
             let slot = LoanSlot::try_from(index).expect("a shard holds fewer than 2^32 loans");
             let unpaid_on = record.compact_state().map_or_else(
-                || self.first_unpaid_on(slot),
+                || self.oldest_unpaid_due_date(slot),
                 |compact| {
                     let key = (record.agreement, compact.disbursed_on, compact.settled);
                     let hash = key.0.wrapping_mul(397).wrapping_add(u32::from(key.2).wrapping_mul(1_021));
                     let hash = usize::try_from(hash.wrapping_add_signed(key.1.number())).unwrap_or(0);
                     let entry = &mut cache[hash % DUE_DATES_CACHED];
                     let cached = entry.filter(|(cached, _)| *cached == key);
-                    entry.insert(cached.unwrap_or_else(|| (key, self.first_unpaid_on(slot)))).1
+                    entry.insert(cached.unwrap_or_else(|| (key, self.oldest_unpaid_due_date(slot)))).1
                 },
             );
             if let Some(day) = unpaid_on {
@@ -200,7 +205,7 @@ impl Loans {
         let (compact, is_closed) = (run.compact, run.is_closed());
         let collected = compact.principal - compact.owed + compact.interest_paid;
         Some(LoanPerformance {
-            holding: if is_closed { PortfolioStatus::Repaid } else { PortfolioStatus::Open },
+            portfolio_status: if is_closed { LoanPortfolioStatus::Repaid } else { LoanPortfolioStatus::Open },
             first_drawn_on: Some(compact.disbursed_on),
             drawn: compact.principal,
             principal: compact.owed,

@@ -5,7 +5,7 @@
 //! written-off loans are counted separately, because they are no longer the bank's assets.
 
 use super::classes::Class;
-use super::compact::CompactSummary;
+use super::compact::CompactLoanSummary;
 use super::control::{Position, Role};
 use super::lifecycle::LoanLifecycle;
 use super::loans::Loans;
@@ -124,7 +124,7 @@ impl ProductPortfolio {
     }
 
     /// Adds a loan's amounts for third parties: stakes, payables and billed amounts.
-    fn add_third_parties(&mut self, control_position: &Position) {
+    fn add_third_party_amounts(&mut self, control_position: &Position) {
         self.subsidy_billed += control_position[Role::SubsidyReceivable];
         self.compensation_billed += control_position[Role::CompensationReceivable];
         for (index, (_, stake)) in self.funders.iter_mut().enumerate() {
@@ -140,7 +140,7 @@ impl ProductPortfolio {
         };
         let PortfolioLoan { drawn, principal, classification, provision, .. } = *entry;
         if let Some(control_position) = &entry.control_position {
-            self.add_third_parties(control_position);
+            self.add_third_party_amounts(control_position);
         }
         self.drawn_loans = self.drawn_loans.saturating_add(1);
         self.drawn += drawn;
@@ -217,7 +217,7 @@ impl Loans {
     fn portfolio_entry(&self, slot: LoanSlot, accounts: &Accounts) -> PortfolioLoan {
         let is_first_time_borrower =
             Facts::from(*self.register.facts.get(to_usize(slot))).is_first_time_borrower;
-        if let Some((compact, CompactSummary { status: classification, provision, is_closed })) =
+        if let Some((compact, CompactLoanSummary { status: classification, provision, is_closed })) =
             self.register.compact_summary(slot, self.today())
         {
             return PortfolioLoan {

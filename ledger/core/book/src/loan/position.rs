@@ -32,7 +32,7 @@ pub struct Classification {
 pub fn classify(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Classification {
     let days = state.days_past_due(as_of);
     let (class, stage) = (product.classes.class(days), product.classes.stage(days));
-    let (floor_class, floor_stage) = best_class_and_stage_on_watch(state, product, as_of);
+    let (floor_class, floor_stage) = best_class_and_stage_in_probation(state, product, as_of);
     Classification {
         days_past_due: days,
         class: class.max(floor_class),
@@ -43,7 +43,11 @@ pub fn classify(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Cla
 
 /// Returns the best class and stage that a loan may have. While it is on watch, it can be no better than the
 /// product allows or than it was before.
-fn best_class_and_stage_on_watch(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> (Class, u8) {
+fn best_class_and_stage_in_probation(
+    state: &LoanLifecycle<'_>,
+    product: &Product,
+    as_of: Day,
+) -> (Class, u8) {
     let is_watched = watch_ends(state, product).is_some_and(|end| as_of < end);
     let Some(watched) = state.watched.filter(|_| is_watched) else { return (Class::Normal, 1) };
     let Watch { class, stage, .. } = product.watch.unwrap_or_default();
@@ -58,7 +62,7 @@ pub fn watch_ends(state: &LoanLifecycle<'_>, product: &Product) -> Option<Day> {
     let months = i32::from(product.watch.unwrap_or_default().months);
     // A fully repaid loan is not on watch.
     let watched = state.watched.filter(|_| state.outstanding().principal.is_positive())?;
-    if !state.posting_behaviour.observes_from_first_new_repayment() || months == 0 {
+    if !state.posting_behaviour.starts_probation_at_first_due_date() || months == 0 {
         return watched.since.plus_months(months);
     }
     let is_future = |row: &&Row| row.kind == RowKind::Instalment && row.due_on > watched.since;
@@ -241,7 +245,7 @@ pub fn next_change(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> 
         .chain(late_fee)
         .chain(write_off_on)
         .chain(aged)
-        .chain(state.next_fee_release(product, as_of))
+        .chain(state.next_fee_recognition_date(product, as_of))
         .filter(|day| *day > as_of)
         .min()
 }

@@ -199,11 +199,11 @@ named! {
 
 /// Compares two percentages exactly.
 pub(super) fn percent_exceeds(a: Percent, b: Percent) -> bool {
-    exceeds_when_scaled((a, 1), (b, 1))
+    scaled_percent_exceeds((a, 1), (b, 1))
 }
 
 /// Compares two percentages exactly, each with a multiplier, such as the days in a year for a daily rate.
-fn exceeds_when_scaled((a, a_days): (Percent, u64), (b, b_days): (Percent, u64)) -> bool {
+fn scaled_percent_exceeds((a, a_days): (Percent, u64), (b, b_days): (Percent, u64)) -> bool {
     // A percentage has a numerator below 10^19 and a denominator of at most 10^15. The product fits in 128
     // bits even when multiplied by the days in a year.
     let product = |a: u64, b: u64, days: u64| {
@@ -260,11 +260,11 @@ impl Product {
         let is_converted = band != rate.basis;
         let days = |basis| if is_converted && basis == RateBasis::Daily { day_count.year_days() } else { 1 };
         let (rate_days, band_days) = (days(rate.basis), days(band));
-        self.rate.min.is_some_and(|min| exceeds_when_scaled((min, band_days), (rate.percent, rate_days)))
+        self.rate.min.is_some_and(|min| scaled_percent_exceeds((min, band_days), (rate.percent, rate_days)))
             || self
                 .rate
                 .max
-                .is_some_and(|max| exceeds_when_scaled((rate.percent, rate_days), (max, band_days)))
+                .is_some_and(|max| scaled_percent_exceeds((rate.percent, rate_days), (max, band_days)))
     }
 
     pub(super) fn is_period_count_outside_band(&self, periods: u16) -> bool {
@@ -301,18 +301,23 @@ impl Product {
         let terms = Terms {
             principal: fen_terms::Money::ZERO,
             rate: self.loan_rate(loan_terms)?,
-            amortisation: merge_term(product.amortisation, loan_terms.amortisation)?
+            amortisation: merge_product_and_loan_term(product.amortisation, loan_terms.amortisation)?
                 .unwrap_or(Amortisation::EqualInstalment),
-            interest: merge_term(product.interest, loan_terms.interest)?.unwrap_or(InterestMethod::Declining),
-            accrual: merge_term(product.accrual, loan_terms.accrual)?.unwrap_or(Accrual::Daily),
-            day_count: merge_term(product.day_count, loan_terms.day_count)?.unwrap_or(DayCount::Actual365),
+            interest: merge_product_and_loan_term(product.interest, loan_terms.interest)?
+                .unwrap_or(InterestMethod::Declining),
+            accrual: merge_product_and_loan_term(product.accrual, loan_terms.accrual)?
+                .unwrap_or(Accrual::Daily),
+            day_count: merge_product_and_loan_term(product.day_count, loan_terms.day_count)?
+                .unwrap_or(DayCount::Actual365),
             disbursed_on: Day::MIN,
-            rounding: merge_term(product.rounding, loan_terms.rounding)?.unwrap_or(Rounding::BANKERS),
-            down_payment: merge_term(product.down_payment, loan_terms.down_payment)?,
-            flat_base: merge_term(product.flat_base, loan_terms.flat_base)?.unwrap_or(FlatBase::Financed),
-            grace: merge_term(product.grace, loan_terms.grace)?.unwrap_or_default(),
+            rounding: merge_product_and_loan_term(product.rounding, loan_terms.rounding)?
+                .unwrap_or(Rounding::BANKERS),
+            down_payment: merge_product_and_loan_term(product.down_payment, loan_terms.down_payment)?,
+            flat_base: merge_product_and_loan_term(product.flat_base, loan_terms.flat_base)?
+                .unwrap_or(FlatBase::Financed),
+            grace: merge_product_and_loan_term(product.grace, loan_terms.grace)?.unwrap_or_default(),
             disbursements: Vec::new(),
-            later_draws: merge_term(product.later_draws, loan_terms.later_draws)?
+            later_draws: merge_product_and_loan_term(product.later_draws, loan_terms.later_draws)?
                 .unwrap_or(LaterDraws::RemainingTerm),
             fees: Vec::new(),
             // Evaluated last, so that a conflicting term is reported before a missing one.
@@ -343,7 +348,7 @@ impl Product {
 
     /// Returns a new loan's rate. A floating rate is annual, and defaults to the reference plus the margin.
     fn loan_rate(&self, loan_terms: &SpecifiedTerms) -> Result<Rate, LoanStatus> {
-        let specified = merge_term(self.terms.rate, loan_terms.rate)?;
+        let specified = merge_product_and_loan_term(self.terms.rate, loan_terms.rate)?;
         let Some(floating) = self.pricing.floating else {
             return Ok(specified.unwrap_or(Rate::annual(Percent::ZERO)));
         };
@@ -353,7 +358,7 @@ impl Product {
 
     fn resolve_timing(&self, loan_terms: &SpecifiedTerms) -> Result<Timing, LoanStatus> {
         let product = &self.terms;
-        let period = merge_term(product.period, loan_terms.period)?;
+        let period = merge_product_and_loan_term(product.period, loan_terms.period)?;
         if let Some(due_dates) = product.due_dates.as_ref().or(loan_terms.due_dates.as_ref()) {
             return Ok(Timing::Dates { due_dates: due_dates.clone(), period });
         }
@@ -361,13 +366,16 @@ impl Product {
         if self.is_period_count_outside_band(periods) {
             return Err(LoanStatus::PeriodsOutsideProduct);
         }
-        let first_due_on = merge_term(product.first_due_on, loan_terms.first_due_on)?;
+        let first_due_on = merge_product_and_loan_term(product.first_due_on, loan_terms.first_due_on)?;
         Ok(Timing::Regular { periods, period: period.ok_or(LoanStatus::TermMissing)?, first_due_on })
     }
 }
 
 /// Merges the product's and the loan's values for one term.
-fn merge_term<T: PartialEq>(product: Option<T>, loan_terms: Option<T>) -> Result<Option<T>, LoanStatus> {
+fn merge_product_and_loan_term<T: PartialEq>(
+    product: Option<T>,
+    loan_terms: Option<T>,
+) -> Result<Option<T>, LoanStatus> {
     match (product, loan_terms) {
         (Some(product), Some(loan_terms)) if product != loan_terms => Err(LoanStatus::TermFixedByProduct),
         (Some(product), _) => Ok(Some(product)),

@@ -20,12 +20,13 @@ const FLAG_COLLECTS_IN_FULL: u8 = 1;
 const FLAG_HAS_EXTENSIONS: u8 = 2;
 
 /// The presence bits of the extension fields.
-const HAS_RATE_PER: u16 = 1;
-const HAS_WATCH: u16 = 2;
+const HAS_RATE_BAND_BASIS: u16 = 1;
+const HAS_OBSERVATION_PERIOD: u16 = 2;
 const HAS_FLOATING_RATE: u16 = 4;
 const HAS_REPRICING: u16 = 8;
 const AMORTISES_FEE: u16 = 16;
-const EXTENSION_MASK: u16 = HAS_RATE_PER | HAS_WATCH | HAS_FLOATING_RATE | HAS_REPRICING | AMORTISES_FEE;
+const EXTENSION_MASK: u16 =
+    HAS_RATE_BAND_BASIS | HAS_OBSERVATION_PERIOD | HAS_FLOATING_RATE | HAS_REPRICING | AMORTISES_FEE;
 
 impl FieldWriter {
     pub(crate) fn write_loan_product(&mut self, product: &Product) {
@@ -97,8 +98,8 @@ impl FieldWriter {
 
     fn write_product_extensions(&mut self, product: &Product) {
         let Product { rate_per, watch, pricing, .. } = product;
-        let present = if rate_per.is_some() { HAS_RATE_PER } else { 0 };
-        let present = present | if watch.is_some() { HAS_WATCH } else { 0 };
+        let present = if rate_per.is_some() { HAS_RATE_BAND_BASIS } else { 0 };
+        let present = present | if watch.is_some() { HAS_OBSERVATION_PERIOD } else { 0 };
         let present = present | if pricing.floating.is_some() { HAS_FLOATING_RATE } else { 0 };
         let present = present | if pricing.repricing.is_some() { HAS_REPRICING } else { 0 };
         let present = present | if pricing.amortises_fee { AMORTISES_FEE } else { 0 };
@@ -216,10 +217,10 @@ impl FieldReader<'_> {
         }
         // An empty mask is rejected because it would be a second encoding of a first-release product.
         let present = self.u16().filter(|present| *present != 0 && *present & !EXTENSION_MASK == 0)?;
-        if present & HAS_RATE_PER != 0 {
+        if present & HAS_RATE_BAND_BASIS != 0 {
             product.rate_per = Some(self.rate_basis()?);
         }
-        if present & HAS_WATCH != 0 {
+        if present & HAS_OBSERVATION_PERIOD != 0 {
             let (months, class, stage) = (self.u16()?, self.class()?, self.u8()?);
             product.watch = Some(Watch { months, class, stage }).filter(|_| (1..=3).contains(&stage));
             product.watch?;

@@ -3,7 +3,7 @@
 use super::contract::Contract;
 use super::control::Position;
 use super::event::Event;
-use super::event_behaviours::EventBehaviours;
+use super::event_behaviours::EventBehaviourVersions;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::order::{Facts, LoanId};
@@ -43,13 +43,13 @@ pub struct Loan {
     /// The loan's unbilled interest, as included in its product's totals.
     pub(crate) unbilled: UnbilledAccrual,
     /// The due date of the oldest unsettled row of an open expanded loan, for work lists.
-    pub(crate) first_unpaid_on: Option<Day>,
+    pub(crate) oldest_unpaid_due_date: Option<Day>,
     /// The part of the borrower's subsidy cap that the loan uses, as included in its product's totals.
     pub(crate) subsidy_held: Money,
     /// The behaviour version under which these values were posted.
     pub(crate) behaviour: Behaviour,
     /// The behaviour versions of the events.
-    pub(crate) event_behaviours: EventBehaviours,
+    pub(crate) event_behaviours: EventBehaviourVersions,
 }
 
 impl Loan {

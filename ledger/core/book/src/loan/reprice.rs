@@ -76,8 +76,8 @@ impl LoanLifecycle<'_> {
         let spans = spans(&terms).map_err(LoanStatus::Terms)?;
         let first_ordinal = self.schedule_start().instalments;
         let spans =
-            self.spans_of_instalments(spans, self.instalment_row_indices().skip(first_ordinal).count());
-        let spans: Vec<Span> = spans.into_iter().map(|span| self.charged_period(span)).collect();
+            self.instalment_interest_spans(spans, self.instalment_row_indices().skip(first_ordinal).count());
+        let spans: Vec<Span> = spans.into_iter().map(|span| self.recorded_interest_span(span)).collect();
         let is_instalment = |row: &&mut Row| row.kind == RowKind::Instalment;
         let rows = self.rows.iter_mut().filter(is_instalment).skip(first_ordinal);
         // The first of these rows keeps its start, even if a prepayment has removed the row before it.
@@ -101,7 +101,8 @@ impl LoanLifecycle<'_> {
     /// Makes the instalments due before a day final. Only interest on the balance needs this, because it is
     /// recalculated from the first instalment after every event.
     pub(super) fn finalise_instalments_before(&mut self, day: Day) {
-        if self.contract.interest_on == InterestOn::Balance && self.event_behaviour.fixes_billed_instalments()
+        if self.contract.interest_on == InterestOn::Balance
+            && self.event_behaviour.freezes_billed_instalments()
         {
             self.billed_before = self.billed_before.max(Some(day));
         }
@@ -165,7 +166,7 @@ impl LoanLifecycle<'_> {
         }
         let is_open = |index: &&usize| {
             self.rows.get(**index).is_some_and(|row| {
-                row.principal_scheduled_cleared() + row.paid.interest + row.waived.interest + row.subsidised
+                row.principal_paid_or_waived() + row.paid.interest + row.waived.interest + row.subsidised
                     < row.principal_scheduled() + row.due.interest
             })
         };
@@ -203,7 +204,7 @@ impl LoanLifecycle<'_> {
             return ExactInterest::default();
         }
         let Some(row) = self.rows.get(index) else { return ExactInterest::default() };
-        let intervals = owed.constant_intervals(row.from, row.due_on);
+        let intervals = owed.constant_rate_balance_intervals(row.from, row.due_on);
         self.exact_interest_over_intervals(
             row,
             row.due_on,
@@ -213,7 +214,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns an instalment's exact interest from its first accrual day up to `until`.
     pub(super) fn exact_interest_until(&self, index: usize, until: Day, as_of: Option<Day>) -> ExactInterest {
-        let Some(row) = self.rows.get(index).filter(|_| !self.accrues_nothing(index)) else {
+        let Some(row) = self.rows.get(index).filter(|_| !self.is_interest_free_row(index)) else {
             return ExactInterest::default();
         };
         let intervals = self.constant_balance_intervals(row.from, until, as_of).into_iter();
@@ -420,7 +421,7 @@ fn recalculate_row(
 }
 
 /// Returns the level of an instalment as currently planned: the amount that stays constant.
-pub(super) fn planned_level(row: &Row, is_level: bool) -> Level {
+pub(super) fn planned_constant_amount(row: &Row, is_level: bool) -> Level {
     if is_level {
         Level::Total(row.principal_scheduled() + row.due.interest)
     } else {

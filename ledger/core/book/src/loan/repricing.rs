@@ -18,7 +18,7 @@ use super::product::{Product, percent_exceeds};
 use super::record::Loan;
 use super::register::{LoanSlot, to_usize};
 use crate::accounts::Accounts;
-use crate::bank_ids::is_bank_id;
+use crate::bank_ids::is_bank_generated_id;
 use fen_terms::{Day, Percent, Rate, RateBasis, Terms};
 
 /// Returns the rate that an event sets.
@@ -73,7 +73,7 @@ impl<'a> AnnouncedLoanRates<'a> {
 
     /// Returns the margin of a floating rate: the rate that was last agreed, less the reference at that time.
     pub(crate) fn margin(&self, events: &[Event]) -> Option<Points> {
-        let agreed = latest_rate_change(events.iter().filter(|event| !is_bank_id(event.id)));
+        let agreed = latest_rate_change(events.iter().filter(|event| !is_bank_generated_id(event.id)));
         let (rate, reference) = match agreed {
             Some((event, rate)) => (rate, self.reference_rate_on(event.effective_on)?),
             None => (self.terms.rate.percent, self.product.pricing.floating?.reference),
@@ -113,7 +113,7 @@ impl<'a> AnnouncedLoanRates<'a> {
         let last = latest_rate_change(events.iter());
         let current = last.map_or(self.terms.rate.percent, |(_, rate)| rate);
         let (repriced_on, agreed_on) = match last {
-            Some((event, _)) if is_bank_id(event.id) => (Some(event.effective_on), None),
+            Some((event, _)) if is_bank_generated_id(event.id) => (Some(event.effective_on), None),
             Some((event, _)) => (None, Some(event.effective_on)),
             None => (None, None),
         };
@@ -172,24 +172,24 @@ impl Loans {
             .collect()
     }
 
-    /// Returns the day on which the day-end must process a loan: `wakes_on`, or earlier to reprice it.
-    pub(crate) fn wake_date_with_repricing(
+    /// Returns the day on which the day-end must process a loan: `next_processing_day`, or earlier to reprice it.
+    pub(crate) fn processing_day_with_repricing(
         &self,
         slot: LoanSlot,
-        wakes_on: Option<Day>,
+        next_processing_day: Option<Day>,
         accounts: &Accounts,
     ) -> Option<Day> {
-        let Some(due) = self.next_repricing_date_of(slot, accounts) else { return wakes_on };
+        let Some(due) = self.next_repricing_date_of(slot, accounts) else { return next_processing_day };
         let as_of = self.today().max(self.register.record(slot).position_date());
-        due.max(as_of).plus_days(1).into_iter().chain(wakes_on).min()
+        due.max(as_of).plus_days(1).into_iter().chain(next_processing_day).min()
     }
 
     /// Brings a loan's wake date forward to its next repricing. The caller updates the calendar.
-    pub(crate) fn advance_wake_date(&mut self, slot: LoanSlot, accounts: &Accounts) {
-        let current = self.register.record(slot).wakes_on();
-        let wakes_on = self.wake_date_with_repricing(slot, current, accounts);
-        if wakes_on != current {
-            self.register.records.get_mut(to_usize(slot)).set_wakes_on(wakes_on);
+    pub(crate) fn move_processing_day_to_repricing(&mut self, slot: LoanSlot, accounts: &Accounts) {
+        let current = self.register.record(slot).next_processing_day();
+        let next_processing_day = self.processing_day_with_repricing(slot, current, accounts);
+        if next_processing_day != current {
+            self.register.records.get_mut(to_usize(slot)).set_next_processing_day(next_processing_day);
         }
     }
 
@@ -208,7 +208,7 @@ impl Loans {
             slots.filter(|slot| self.register.agreement(*slot).product_id == product.id).collect();
         for slot in slots {
             let before = *self.register.record(slot);
-            self.advance_wake_date(slot, accounts);
+            self.move_processing_day_to_repricing(slot, accounts);
             self.register.update_indexes(slot, &before, accounts);
         }
     }

@@ -9,7 +9,7 @@ use super::contract::{InterestOn, Prepayment};
 use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
-use super::reprice::planned_level;
+use super::reprice::planned_constant_amount;
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
 use super::subsidy::ChargedDays;
@@ -110,13 +110,13 @@ impl LoanLifecycle<'_> {
             }
             return self.defer_overdue((first, from), moved, on);
         }
-        self.keep_interest_of_repaid_balance(on);
+        self.freeze_interest_of_repaid_loan(on);
         if self.is_settled_early && self.event_behaviour.keeps_settlement_final() {
-            self.keep_settled_interest(on);
+            self.freeze_early_settlement_interest(on);
         } else if keeps_past && (from == on || moved.first() == Some(&on)) {
             self.freeze_interest_to_date(first, on);
         }
-        self.move_instalments(first, &old, &moved)
+        self.move_instalment_due_dates(first, &old, &moved)
     }
 
     /// Returns whether fixed interest has a new rate from this day. A period that ends on it keeps the old rate, so
@@ -142,7 +142,7 @@ impl LoanLifecycle<'_> {
 
     /// Freezes the interest and subsidy that an early settlement charged for the current period, which would
     /// otherwise be prorated again.
-    fn keep_settled_interest(&mut self, on: Day) {
+    fn freeze_early_settlement_interest(&mut self, on: Day) {
         let Some(index) = self.current_instalment_index(on) else { return };
         let Some(row) = self.rows.get_mut(index) else { return };
         // Deferred interest can have raised the instalment above its level.
@@ -158,7 +158,7 @@ impl LoanLifecycle<'_> {
 
     /// With interest on the balance, freezes the current period's interest of a loan that is fully repaid,
     /// which a new rate or period would otherwise change.
-    fn keep_interest_of_repaid_balance(&mut self, on: Day) {
+    fn freeze_interest_of_repaid_loan(&mut self, on: Day) {
         let is_repaid = self.contract.interest_on == InterestOn::Balance
             && !self.is_settled_early
             && !self.is_interest_fixed()
@@ -180,7 +180,7 @@ impl LoanLifecycle<'_> {
     /// Freezes the interest of an instalment's days before `until`, the day on which accrual restarts.
     pub(super) fn freeze_interest_before(&mut self, index: usize, until: Day, interest: Money) {
         let is_due = self.rows.get(index).is_some_and(|row| row.due_on <= self.penalties_accrued_to);
-        self.keep_period_subsidy_fraction(
+        self.record_period_subsidy_fraction(
             index,
             if is_due { ChargedDays::All } else { ChargedDays::Before(until) },
         );
@@ -189,7 +189,12 @@ impl LoanLifecycle<'_> {
     }
 
     /// Gives the instalments from index `first` new due dates, and recalculates their interest.
-    fn move_instalments(&mut self, first: usize, old: &[Day], moved: &[Day]) -> Result<(), LoanStatus> {
+    fn move_instalment_due_dates(
+        &mut self,
+        first: usize,
+        old: &[Day],
+        moved: &[Day],
+    ) -> Result<(), LoanStatus> {
         let prorates = self.event_behaviour.prorates_rescheduled_periods();
         let (kept, replaced) = old.split_at(first.min(old.len()));
         let row = self.instalment_row_indices().nth(first).and_then(|index| self.rows.get(index));
@@ -225,7 +230,7 @@ impl LoanLifecycle<'_> {
             for (key, days_before) in irregular.into_iter().chain([(key, days_before)]) {
                 self.prorate_fixed_interest(key, days_before);
             }
-            self.move_accrual_start_to_next(first);
+            self.defer_next_period_accrual_start(first);
         }
         self.recalculate_instalments(first, self.actual_balance_cutoff());
         Ok(())
@@ -233,7 +238,7 @@ impl LoanLifecycle<'_> {
 
     /// If an instalment is now due on a day that an earlier event has already charged, the next period starts
     /// after that day.
-    fn move_accrual_start_to_next(&mut self, ordinal: usize) {
+    fn defer_next_period_accrual_start(&mut self, ordinal: usize) {
         let index = self.instalment_row_indices().nth(ordinal);
         let row = index.and_then(|index| self.rows.get_mut(index));
         if let Some(row) = row.filter(|row| row.from > row.due_on) {
@@ -285,8 +290,8 @@ impl LoanLifecycle<'_> {
         if rate == self.terms.rate && self.event_behaviour.ignores_unchanged_terms() {
             return Ok(());
         }
-        self.fix_billed_subsidies(on);
-        self.keep_interest_of_repaid_balance(on);
+        self.freeze_billed_subsidies(on);
+        self.freeze_interest_of_repaid_loan(on);
         self.save_plan_before_rate_change(on);
         self.rates.push((on, rate));
         self.terms.rate = rate;
@@ -303,7 +308,7 @@ impl LoanLifecycle<'_> {
             {
                 self.recalculate_flat_interest(first);
             } else {
-                self.solve_instalment_levels(first, rate)?;
+                self.solve_equal_instalment_amounts(first, rate)?;
             }
         }
         self.recalculate_instalments(first, self.actual_balance_cutoff());
@@ -343,7 +348,7 @@ impl LoanLifecycle<'_> {
             let interest = accrual::round_interest(self.contract, &exact);
             let Some(row) = self.rows.get_mut(index) else { continue };
             (row.due.interest, row.interest_planned, row.planned_from) = (interest, interest, row.from);
-            row.level = planned_level(row, matches!(row.level, Level::Total(_)));
+            row.level = planned_constant_amount(row, matches!(row.level, Level::Total(_)));
         }
     }
 
@@ -376,7 +381,7 @@ impl LoanLifecycle<'_> {
         let accruing = listed.skip(usize::from(terms.grace.interest_free)).filter(|(_, span)| span.due > on);
         let base = super::rational::money_to_rational(base);
         for (ordinal, span) in accruing {
-            let [planned, charged] = [span, self.charged_period(span)].map(|span| {
+            let [planned, charged] = [span, self.recorded_interest_span(span)].map(|span| {
                 let factor =
                     accrual::interest_factor(self.contract, terms.rate, &span, span.from.max(on), span.due);
                 accrual::round_interest(self.contract, &(&base * factor))
@@ -438,7 +443,7 @@ impl LoanLifecycle<'_> {
         self.resize_instalment_rows(&indices, &due_dates)?;
         let billed = self.fixed_interest_due_on(first, on);
         self.set_due_dates(due_dates, first)?;
-        self.solve_instalment_levels(first, self.terms.rate)?;
+        self.solve_equal_instalment_amounts(first, self.terms.rate)?;
         let index = self.instalment_row_indices().nth(first);
         if let Some((row, (from, interest))) = index.and_then(|index| self.rows.get_mut(index)).zip(billed) {
             row.planned_from = from;
@@ -518,7 +523,7 @@ impl LoanLifecycle<'_> {
             self.terms.timing = Timing::Dates { due_dates: due_dates.collect(), period: Some(period) };
             self.sort_rows();
             self.assign_interest_periods(first)?;
-            self.solve_instalment_levels(first, self.terms.rate)?;
+            self.solve_equal_instalment_amounts(first, self.terms.rate)?;
         }
         self.recalculate_instalments(first, self.actual_balance_cutoff());
         self.apply_instalment_fees(on);
@@ -575,9 +580,9 @@ impl LoanLifecycle<'_> {
             // A bullet loan's interest is fixed for its principal, so fix it again for the remaining
             // principal.
             Prepayment::ShortenTerm if self.terms.amortisation == Amortisation::Bullet => {
-                self.solve_instalment_levels(first, self.rate_on(on))?;
+                self.solve_equal_instalment_amounts(first, self.rate_on(on))?;
             }
-            Prepayment::SmallerInstalments => self.solve_instalment_levels(first, self.rate_on(on))?,
+            Prepayment::SmallerInstalments => self.solve_equal_instalment_amounts(first, self.rate_on(on))?,
             Prepayment::ShortenTerm | Prepayment::KeepInstalments | Prepayment::FullSettlementOnly => {}
         }
         self.recalculate_instalments(first, self.actual_balance_cutoff());

@@ -70,7 +70,7 @@ impl LoanLifecycle<'_> {
         on: Day,
     ) -> Result<(), LoanStatus> {
         let kept = u16::try_from(first.saturating_sub(self.schedule_start().instalments)).unwrap_or(u16::MAX);
-        let principal_grace = self.grace_of_instalments().principal.saturating_sub(kept);
+        let principal_grace = self.grace_in_instalments().principal.saturating_sub(kept);
         let schedule = NewSchedule::from_due_dates(due_dates, self.instalment_period());
         self.reschedule_debt(NewSchedule { moved_from: Some(from), principal_grace, ..schedule }, on)
     }
@@ -87,7 +87,7 @@ impl LoanLifecycle<'_> {
             self.record_period_ending_on(*first_due_on);
         }
         self.end_interest_deferral(on);
-        let mark = self.highest_past_due_mark().max(self.days_past_due_for_non_accrual(on));
+        let mark = self.peak_days_past_due().max(self.days_past_due_for_non_accrual(on));
         let accrued_subsidy = self.finalise_subsidies(on);
         let (arrears, credited) = self.take_unpaid_amounts(on, moved_from.unwrap_or(Day::MIN));
         self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
@@ -138,7 +138,7 @@ impl LoanLifecycle<'_> {
         // A plan must span at least one day. If the first instalment is due tomorrow, it still accrues
         // nothing.
         self.set_accrual_start(first, if Some(accrual_start) < first_due { accrual_start } else { on });
-        self.solve_instalment_levels(first, self.terms.rate)?;
+        self.solve_equal_instalment_amounts(first, self.terms.rate)?;
         self.set_accrual_start(first, accrual_start);
         self.add_arrears_to_new_schedule(first, arrears, credited, on);
         self.recalculate_instalments(first, self.actual_balance_cutoff());
@@ -152,7 +152,7 @@ impl LoanLifecycle<'_> {
         if self.contract.subsidy.is_none() || !self.event_behaviour.keeps_past_subsidy() {
             return None;
         }
-        self.fix_billed_subsidies(on);
+        self.freeze_billed_subsidies(on);
         let accrued = self
             .current_instalment_index(on)
             .map(|index| self.subsidy_on_interest(self.instalment_interest_to(index, on), index, on));

@@ -209,7 +209,7 @@ impl Row {
     }
 
     /// Returns the scheduled principal that was paid or waived.
-    pub(super) fn principal_scheduled_cleared(&self) -> Money {
+    pub(super) fn principal_paid_or_waived(&self) -> Money {
         let paid = self.principal_scheduled_paid();
         paid + self.waived.principal.min(self.principal_scheduled() - paid).or_zero()
     }

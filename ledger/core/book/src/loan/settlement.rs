@@ -111,7 +111,7 @@ impl LoanLifecycle<'_> {
         if self.written_off_on.is_some() || self.concessions.is_negotiated {
             return self.outstanding();
         }
-        if !self.dues_reduce_interest(on) {
+        if !self.paying_dues_reduces_interest(on) {
             return self.owed_at_current_balance(on);
         }
         let mut after_dues = self.clone();
@@ -123,7 +123,7 @@ impl LoanLifecycle<'_> {
     /// Returns whether paying the amounts due first reduces the settlement day's interest, as it does when
     /// interest accrues on the balance. Loans under earlier behaviour versions are charged on the full
     /// balance.
-    fn dues_reduce_interest(&self, on: Day) -> bool {
+    fn paying_dues_reduces_interest(&self, on: Day) -> bool {
         let is_due = |row: &Row| row.age(on) != Age::InAdvance && row.outstanding().principal.is_positive();
         self.contract.behaviour.exempts_dues_on_settlement_day()
             && self.contract.interest_on == InterestOn::Balance
@@ -212,7 +212,7 @@ impl LoanLifecycle<'_> {
         if self.written_off_on.is_some() && self.posting_behaviour.writes_off_amount_owed() {
             return self.allocate_payment(amount, on, InAdvance::NextInstalments, effect);
         }
-        if self.dues_reduce_interest(on) {
+        if self.paying_dues_reduces_interest(on) {
             amount = self.pay_amounts_due(amount, on, effect);
         }
         let quoted_subsidy = self.quoted_subsidy_of_deferred_interest(on);
@@ -249,10 +249,10 @@ impl LoanLifecycle<'_> {
             }
         }
         if !self.is_settled_early {
-            self.fix_settled_subsidy(on);
+            self.freeze_subsidy_before_settlement(on);
             self.fixed_subsidies.extend(quoted_subsidy);
         }
-        self.stop_interest_on_settled(on, Money::ZERO);
+        self.stop_interest_after_settlement(on, Money::ZERO);
         self.assign_subsidy_to_rows();
         self.allocate_payment(amount, on, InAdvance::NextInstalments, effect)
     }
@@ -261,7 +261,7 @@ impl LoanLifecycle<'_> {
     /// at several rates. Ending the deferral rounds that interest, which changes the weights of the rates.
     fn quoted_subsidy_of_deferred_interest(&self, on: Day) -> Option<(u32, Money)> {
         let index = self.current_instalment_index(on).filter(|index| self.has_earlier_rate(*index))?;
-        let row = self.rows.get(index).filter(|_| !self.rows_deferred_to(index).is_empty())?;
+        let row = self.rows.get(index).filter(|_| !self.rows_deferring_interest_to(index).is_empty())?;
         let interest = row.paid.interest + self.settlement_interest(on).1;
         self.unearned_interest_paid(on)
             .is_zero()
@@ -328,13 +328,13 @@ impl LoanLifecycle<'_> {
             && (future.all(|row| row.due.interest.is_zero())
                 || (self.outstanding().total().is_zero() && self.unearned_interest_paid(on).is_zero()));
         if is_repaid {
-            self.fix_settled_subsidy(on);
-            self.stop_interest_on_settled(on, self.outstanding().interest);
+            self.freeze_subsidy_before_settlement(on);
+            self.stop_interest_after_settlement(on, self.outstanding().interest);
         }
     }
 
     /// Stops interest on the early-settled principal from a date, so that only later draws accrue.
-    fn stop_interest_on_settled(&mut self, on: Day, interest_unpaid: Money) {
+    fn stop_interest_after_settlement(&mut self, on: Day, interest_unpaid: Money) {
         self.switch_bullet_to_daily();
         let is_fixed = self.is_interest_fixed();
         let current = self.current_instalment_index(on);
@@ -350,7 +350,7 @@ impl LoanLifecycle<'_> {
                 }
                 if is_fixed {
                     row.interest_planned = Money::ZERO;
-                    if self.event_behaviour.keeps_past_days_when_drawing() {
+                    if self.event_behaviour.draw_keeps_past_interest() {
                         // The amount due already includes carried-over interest and interest from before a draw.
                         row.interest_settled = (row.due.interest - row.interest_carried).or_zero();
                     }

@@ -16,30 +16,30 @@ use super::row::{Row, RowKind};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-fn raise_past_due_mark(marks: &mut BTreeMap<u32, u32>, key: u32, days: u32) {
+fn raise_peak_days_past_due(marks: &mut BTreeMap<u32, u32>, key: u32, days: u32) {
     let mark = marks.entry(key).or_default();
     *mark = days.max(*mark);
 }
 
 impl LoanLifecycle<'_> {
     /// Records the loan's current days past due as the mark of each row that has billed, unpaid amounts.
-    pub(super) fn mark_unpaid_rows(&mut self, on: Day) {
+    pub(super) fn record_peak_days_past_due(&mut self, on: Day) {
         if !self.event_behaviour.suspends_income_until_paid() || self.sold.is_some() {
             return;
         }
         let days = self.days_past_due_for_non_accrual(on);
         for row in self.rows.iter().filter(|row| days > 0 && !row.is_settled()) {
             if row.due_on <= on {
-                raise_past_due_mark(&mut self.interest_days_past_due_max, row.key, days);
+                raise_peak_days_past_due(&mut self.interest_days_past_due_max, row.key, days);
             }
             if row.due_on <= on || row.outstanding().penalties.is_positive() {
-                raise_past_due_mark(&mut self.penalty_days_past_due_max, row.key, days);
+                raise_peak_days_past_due(&mut self.penalty_days_past_due_max, row.key, days);
             }
         }
     }
 
     /// Returns the highest past-due mark of the unsettled rows. Arrears that are moved to a new row inherit it.
-    pub(super) fn highest_past_due_mark(&self) -> u32 {
+    pub(super) fn peak_days_past_due(&self) -> u32 {
         let marks = self.rows.iter().map(|row| {
             let unpaid = row.outstanding();
             let interest =
@@ -56,10 +56,10 @@ impl LoanLifecycle<'_> {
     pub(super) fn mark_arrears_rows_past_due(&mut self, days: u32, on: Day) {
         if self.event_behaviour.suspends_income_until_paid() && days > 0 {
             for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > on) {
-                raise_past_due_mark(&mut self.interest_days_past_due_max, row.key, days);
+                raise_peak_days_past_due(&mut self.interest_days_past_due_max, row.key, days);
             }
-            raise_past_due_mark(&mut self.interest_days_past_due_max, self.arrears_key, days);
-            raise_past_due_mark(&mut self.penalty_days_past_due_max, self.arrears_key, days);
+            raise_peak_days_past_due(&mut self.interest_days_past_due_max, self.arrears_key, days);
+            raise_peak_days_past_due(&mut self.penalty_days_past_due_max, self.arrears_key, days);
         }
     }
 
@@ -97,7 +97,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns whether the marks affect the position, now or on a later day without a further event.
-    pub(super) fn depends_on_past_due_marks(&self, classes: &Classes, as_of: Day) -> bool {
+    pub(super) fn depends_on_peak_days_past_due(&self, classes: &Classes, as_of: Day) -> bool {
         let is_held = |row: &Row| {
             !row.is_settled() && self.is_held_in_suspense(&self.penalty_days_past_due_max, row, classes)
         };

@@ -86,7 +86,7 @@ impl UnbilledAccrual {
     /// Returns the accrual without the balances that start after `day`, if their sum is positive, because they would
     /// count as negative interest on `day`. Such balances result from an event whose own day bears interest. If they
     /// reduce the principal, they are kept, and represent that day's interest on the repaid amount.
-    pub(crate) fn without_later_balances(&self, day: Day, behaviour: Behaviour) -> Cow<'_, Self> {
+    pub(crate) fn without_balances_starting_after(&self, day: Day, behaviour: Behaviour) -> Cow<'_, Self> {
         let starts_later: Money =
             self.accruing_balances().filter(|balance| balance.from > day).map(|balance| balance.sum).sum();
         if !starts_later.is_positive() || !behaviour.accrues_nothing_before_period_starts() {
@@ -297,7 +297,9 @@ impl LoanLifecycle<'_> {
         let mut accruals = ProductUnbilledInterest::default();
         accruals.replace_accrual(
             &UnbilledAccrual::default(),
-            &self.gross_unbilled_accrual(day, false).without_later_balances(day, self.event_behaviour),
+            &self
+                .gross_unbilled_accrual(day, false)
+                .without_balances_starting_after(day, self.event_behaviour),
         );
         accruals.accrued_as_of(day)
     }
@@ -320,7 +322,7 @@ impl LoanLifecycle<'_> {
     fn gross_unbilled_accrual(&self, as_of: Day, is_shared: bool) -> UnbilledAccrual {
         let mut unbilled = UnbilledAccrual::default();
         let instalments = || self.rows.iter().filter(|row| row.kind == RowKind::Instalment);
-        let grace = self.grace_of_instalments();
+        let grace = self.grace_in_instalments();
         if let Some(current) = instalments().position(|row| row.due_on > as_of) {
             // Interest deferred by a grace period is billed with the first instalment after it.
             let schedule_start = self.schedule_start_for(current).instalments;

@@ -73,7 +73,7 @@ impl ExpectedAmortisation {
     }
 
     /// Returns the sum of the first `count` payments.
-    fn paid_after_payments(&self, count: u32) -> u128 {
+    fn sum_of_first_payments(&self, count: u32) -> u128 {
         self.payment.saturating_mul(u128::from(count)).min(self.amount.saturating_add(self.fee))
     }
 
@@ -82,7 +82,7 @@ impl ExpectedAmortisation {
         let before_last = self.payments.saturating_sub(1);
         let Some(level) = before_last.checked_sub(count) else { return 0 };
         let last =
-            self.paid_after_payments(self.payments).saturating_sub(self.paid_after_payments(before_last));
+            self.sum_of_first_payments(self.payments).saturating_sub(self.sum_of_first_payments(before_last));
         let discount = u128::from(self.discount);
         let (power, sum) = discount_and_annuity_factors(discount, level);
         self.payment.saturating_mul(sum).saturating_add(last.saturating_mul(fixed_point_mul(power, discount)))
@@ -93,7 +93,7 @@ impl ExpectedAmortisation {
             return 0;
         }
         let balance = divide_rounded(self.present_value(count), FIXED_POINT_ONE);
-        balance.saturating_add(self.paid_after_payments(count)).saturating_sub(self.amount).min(self.fee)
+        balance.saturating_add(self.sum_of_first_payments(count)).saturating_sub(self.amount).min(self.fee)
     }
 
     /// Returns the part of the fee that a total repayment has earned.
@@ -101,11 +101,14 @@ impl ExpectedAmortisation {
         let repaid = repaid.to_amount().get();
         let count = u32::try_from(repaid.checked_div(self.payment).unwrap_or(0)).unwrap_or(u32::MAX);
         let next = count.saturating_add(1);
-        let (before, paid_before) = (self.fee_earned_after_payments(count), self.paid_after_payments(count));
+        let (before, paid_before) =
+            (self.fee_earned_after_payments(count), self.sum_of_first_payments(count));
         let interest = self.fee_earned_after_payments(next).saturating_sub(before);
         let part = interest.saturating_mul(repaid.saturating_sub(paid_before));
-        let earned = before
-            .saturating_add(divide_rounded(part, self.paid_after_payments(next).saturating_sub(paid_before)));
+        let earned = before.saturating_add(divide_rounded(
+            part,
+            self.sum_of_first_payments(next).saturating_sub(paid_before),
+        ));
         // The principal stays between zero and the amount, whatever the rounding.
         Money::from_minor(earned.min(repaid).max(repaid.saturating_sub(self.amount)))
     }

@@ -188,7 +188,7 @@ fn write_takings_loan(writer: &mut FieldWriter, loan: &TakingsLoan) {
     write_money(writer, &[loan.repaid, loan.repaid_unidentified, loan.fee_earned, loan.provision]);
     writer.optional(loan.repaid_at_write_off, |writer, repaid| write_money(writer, &[repaid]));
     writer.day(loan.as_of);
-    writer.optional(loan.wakes_on, FieldWriter::day);
+    writer.optional(loan.next_processing_day, FieldWriter::day);
 }
 
 fn read_takings_loan(reader: &mut FieldReader<'_>) -> Option<TakingsLoan> {
@@ -214,7 +214,7 @@ fn read_takings_loan(reader: &mut FieldReader<'_>) -> Option<TakingsLoan> {
         provision: read_money(reader)?,
         repaid_at_write_off: reader.optional(read_money)?,
         as_of: reader.day()?,
-        wakes_on: reader.optional(FieldReader::day)?,
+        next_processing_day: reader.optional(FieldReader::day)?,
     })
 }
 
@@ -370,8 +370,8 @@ impl MicrofinanceRegister {
             writer.write_microfinance_action(action);
             writer.flag(*is_applied);
         });
-        write_count(writer, self.stale.len());
-        for (day, id) in &self.stale {
+        write_count(writer, self.relief_recalculations.len());
+        for (day, id) in &self.relief_recalculations {
             writer.day(*day);
             writer.u128(*id);
         }
@@ -402,7 +402,7 @@ impl MicrofinanceRegister {
             let action = reader.read_microfinance_action()?;
             Some(((action.loan_id()?, action.payment_id()?), (action, reader.flag()?)))
         })?;
-        self.stale =
+        self.relief_recalculations =
             (0..reader.u32()?).map(|_| Some((reader.day()?, reader.u128()?))).collect::<Option<_>>()?;
         self.called_repayments =
             reader.map(|reader| Some((reader.u128()?, (read_link(reader)?, read_money(reader)?))))?;

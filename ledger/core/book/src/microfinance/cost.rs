@@ -29,12 +29,12 @@ impl CashFlows {
         let variance = average(paid.amount_days_squared, 1_000_000).saturating_sub(mean.saturating_mul(mean));
         let deviation = variance.max(0).isqrt().min(mean);
         let half = amount / 2;
-        self.add_between_days(half, mean.saturating_sub(deviation));
-        self.add_between_days(amount.saturating_sub(half), mean.saturating_add(deviation));
+        self.split_payment_between_days(half, mean.saturating_sub(deviation));
+        self.split_payment_between_days(amount.saturating_sub(half), mean.saturating_add(deviation));
     }
 
     /// Divides a payment between the two days around a time in thousandths of a day.
-    fn add_between_days(&mut self, amount: i128, time: i128) {
+    fn split_payment_between_days(&mut self, amount: i128, time: i128) {
         let (day, later) = (time / 1_000, amount.saturating_mul(time % 1_000) / 1_000);
         self.0.extend([(day, amount.saturating_sub(later)), (day.saturating_add(1), later)]);
     }

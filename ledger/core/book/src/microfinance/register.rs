@@ -1,7 +1,7 @@
 //! The state of takings loans and security, with its indexes. The indexes are rebuilt on restore.
 
 use super::action::{MicrofinanceAction, ProvisionCoverPolicy};
-use super::remote::{CrossShardLoanSecurity, PartyRole, SecurityLink};
+use super::remote::{CrossShardLoanSecurity, SecurityLink, SecurityProviderRole};
 use super::security::{Collateral, CollateralKey, JointLiabilityGroup, LoanSecurity, pro_rata};
 use super::takings::TakingsLoan;
 use super::takings_account::TakingsAccount;
@@ -54,14 +54,14 @@ pub struct MicrofinanceRegister {
     /// The payments that were requested on each loan, by id, and whether they were applied.
     pub(crate) payments: BTreeMap<(LoanId, u128), (MicrofinanceAction, bool)>,
     /// The secured loans whose provision relief day-end must recalculate at the start of a day.
-    pub(crate) stale: BTreeSet<(Day, LoanId)>,
+    pub(crate) relief_recalculations: BTreeSet<(Day, LoanId)>,
     /// The paying party and the amount of each ordinary loan event that a guarantee or group call caused, by event
     /// id. Used if the event is reversed.
     pub(crate) called_repayments: BTreeMap<u128, (SecurityLink, Money)>,
     pub(crate) remote: CrossShardLoanSecurity,
 
     /// One bit for each account slot with a takings loan, so that other transfers need no search.
-    flagged: Vec<u64>,
+    takings_account_bitmap: Vec<u64>,
     pub(crate) by_id: BTreeMap<LoanId, TakingsLoanKey>,
     /// The takings loans by the day at whose start day-end processes them.
     pub(crate) calendar: BTreeSet<(Day, TakingsLoanKey)>,
@@ -76,14 +76,14 @@ impl MicrofinanceRegister {
     /// [`Book::timestamp_count`](crate::Book::timestamp_count).
     #[inline]
     pub fn has_takings_loans(&self) -> bool {
-        !self.flagged.is_empty()
+        !self.takings_account_bitmap.is_empty()
     }
 
     /// Returns the takings loans of an account.
     #[inline]
     pub(crate) fn find_takings_account(&self, slot: AccountSlot) -> Option<&TakingsAccount> {
         let index = slot_to_index(slot);
-        let is_flagged = (self.flagged.get(index / 64)? >> (index % 64)) & 1 == 1;
+        let is_flagged = (self.takings_account_bitmap.get(index / 64)? >> (index % 64)) & 1 == 1;
         if is_flagged { self.accounts.get(slot) } else { None }
     }
 
@@ -103,17 +103,17 @@ impl MicrofinanceRegister {
     /// Adds a takings loan and returns its location.
     pub(crate) fn add_loan(&mut self, slot: AccountSlot, loan: TakingsLoan) -> TakingsLoanKey {
         let index = slot_to_index(slot);
-        if self.flagged.len() <= index / 64 {
-            self.flagged.resize((index / 64).saturating_add(1), 0);
+        if self.takings_account_bitmap.len() <= index / 64 {
+            self.takings_account_bitmap.resize((index / 64).saturating_add(1), 0);
         }
-        self.flagged[index / 64] |= 1 << (index % 64);
+        self.takings_account_bitmap[index / 64] |= 1 << (index % 64);
         if self.accounts.0.len() <= index {
             self.accounts.0.resize_with(index.saturating_add(1), || None);
         }
         let loans = &mut self.accounts.0[index].get_or_insert_default().loans;
         let key = (slot, loans.len());
         self.by_id.insert(loan.id, key);
-        self.calendar.extend(loan.wakes_on.map(|day| (day, key)));
+        self.calendar.extend(loan.next_processing_day.map(|day| (day, key)));
         // Most accounts only ever have one loan, and a loan is large.
         loans.reserve_exact(1);
         loans.push(loan);
@@ -122,7 +122,7 @@ impl MicrofinanceRegister {
 
     /// Removes a takings loan from the day-end calendar until its next change.
     pub(crate) fn unschedule_day_end(&mut self, key: TakingsLoanKey) {
-        if let Some(day) = self.account_mut(key.0).loans[key.1].wakes_on.take() {
+        if let Some(day) = self.account_mut(key.0).loans[key.1].next_processing_day.take() {
             self.calendar.remove(&(day, key));
         }
     }
@@ -130,12 +130,12 @@ impl MicrofinanceRegister {
     /// Returns the first day at whose start day-end has work here.
     pub(crate) fn first_day_end_work_date(&self) -> Option<Day> {
         let loans = self.calendar.first().map(|(day, _)| *day);
-        loans.into_iter().chain(self.stale.first().map(|(day, _)| *day)).min()
+        loans.into_iter().chain(self.relief_recalculations.first().map(|(day, _)| *day)).min()
     }
 
     /// If `change` releases a fraction of a loan's provision, reduces that release by the same fraction of the
     /// loan's provision relief, so that the relief never exceeds the provision. Returns the reduction.
-    pub(crate) fn deduct_relief_from_release(
+    pub(crate) fn reduce_provision_release_by_relief(
         &self,
         id: LoanId,
         change: &mut Position,
@@ -172,7 +172,8 @@ impl MicrofinanceRegister {
     pub(crate) fn pledged_amount(&self, key: CollateralKey) -> Money {
         let loans = self.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
         let owed = loans.filter_map(|id| self.secured.get(id)).filter(|security| security.is_owed);
-        let remote = self.remote.commitments_of(key.0, PartyRole::Owner(key.1)).map(|one| one.applied.held);
+        let remote =
+            self.remote.commitments_of(key.0, SecurityProviderRole::Owner(key.1)).map(|one| one.applied.held);
         owed.filter_map(|security| security.pledges.get(&key).copied()).chain(remote).sum()
     }
 

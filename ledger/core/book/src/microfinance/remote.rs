@@ -31,7 +31,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The way in which a party secures a loan.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum PartyRole {
+pub(crate) enum SecurityProviderRole {
     Guarantor,
     /// A member of the borrower's group.
     Member,
@@ -44,22 +44,22 @@ pub(crate) enum PartyRole {
 pub(crate) struct SecurityLink {
     pub(crate) loan_id: LoanId,
     pub(crate) party: AccountId,
-    pub(crate) role: PartyRole,
+    pub(crate) role: SecurityProviderRole,
     pub(crate) borrower: AccountId,
     pub(crate) product_id: ProductId,
 }
 
 /// The party, its role and the loan.
-pub(crate) type PartyCommitmentKey = (AccountId, PartyRole, LoanId);
+pub(crate) type SecurityCommitmentKey = (AccountId, SecurityProviderRole, LoanId);
 
 impl SecurityLink {
     /// Returns the lowest possible link of a loan.
-    pub(crate) const fn lowest_for_loan(loan_id: LoanId) -> Self {
-        let (party, role) = (AccountId::ZERO, PartyRole::Guarantor);
+    pub(crate) const fn first_key_for_loan(loan_id: LoanId) -> Self {
+        let (party, role) = (AccountId::ZERO, SecurityProviderRole::Guarantor);
         Self { loan_id, party, role, borrower: AccountId::ZERO, product_id: 0 }
     }
 
-    pub(crate) const fn commitment_key(&self) -> PartyCommitmentKey {
+    pub(crate) const fn commitment_key(&self) -> SecurityCommitmentKey {
         (self.party, self.role, self.loan_id)
     }
 }
@@ -105,7 +105,7 @@ pub(crate) struct RemoteSecurityBorrowerState {
 
 /// The party's side of a link.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct PartyCommitment {
+pub(crate) struct SecurityProviderCommitment {
     pub(crate) link: SecurityLink,
     /// The last request, as far as it could be fulfilled.
     pub(crate) applied: SecurityLinkRequest,
@@ -164,9 +164,9 @@ pub(crate) struct CrossShardLoanSecurity {
     pub(crate) links: BTreeMap<SecurityLink, RemoteSecurityBorrowerState>,
     /// The links whose latest request has no report yet.
     pub(crate) unacknowledged: BTreeSet<SecurityLink>,
-    pub(crate) commitments: BTreeMap<PartyCommitmentKey, PartyCommitment>,
+    pub(crate) commitments: BTreeMap<SecurityCommitmentKey, SecurityProviderCommitment>,
     /// The pledges whose cover may have changed since their last request.
-    pub(crate) revalued: BTreeSet<PartyCommitmentKey>,
+    pub(crate) revalued: BTreeSet<SecurityCommitmentKey>,
     /// The version of each group that has had members on several shards, by leader.
     pub(crate) group_versions: BTreeMap<AccountId, u64>,
     /// The leaders and the members whose shards lack the latest version.
@@ -175,13 +175,13 @@ pub(crate) struct CrossShardLoanSecurity {
 
 impl CrossShardLoanSecurity {
     /// Returns a link's state, which is empty if nothing has been exchanged yet.
-    pub(crate) fn link_state(&self, link: &SecurityLink) -> RemoteSecurityBorrowerState {
+    pub(crate) fn security_link_state(&self, link: &SecurityLink) -> RemoteSecurityBorrowerState {
         self.links.get(link).copied().unwrap_or_default()
     }
 
     /// Returns the total of a loan's calls that are not collected yet.
     pub(crate) fn uncollected_calls_total(&self, loan_id: LoanId) -> Money {
-        let links = self.links.range(SecurityLink::lowest_for_loan(loan_id)..);
+        let links = self.links.range(SecurityLink::first_key_for_loan(loan_id)..);
         links.take_while(|(link, _)| link.loan_id == loan_id).map(|(_, state)| state.called).sum()
     }
 
@@ -189,17 +189,18 @@ impl CrossShardLoanSecurity {
     pub(crate) fn commitments_of(
         &self,
         party: AccountId,
-        role: PartyRole,
-    ) -> impl Iterator<Item = &PartyCommitment> {
+        role: SecurityProviderRole,
+    ) -> impl Iterator<Item = &SecurityProviderCommitment> {
         let commitments = self.commitments.range((party, role, 0)..=(party, role, LoanId::MAX));
         commitments.map(|(_, commitment)| commitment).filter(|one| one.applied.amount.is_positive())
     }
 
     /// Queues reports of a collateral item's cover for the borrowers on other shards whose loans it secures.
-    pub(crate) fn queue_cover_reports(&mut self, (owner, id): (AccountId, u128)) {
-        let owed =
-            self.commitments_of(owner, PartyRole::Owner(id)).filter(|one| one.applied.held.is_positive());
-        let keys: Vec<PartyCommitmentKey> = owed.map(|one| one.link.commitment_key()).collect();
+    pub(crate) fn queue_collateral_cover_reports(&mut self, (owner, id): (AccountId, u128)) {
+        let owed = self
+            .commitments_of(owner, SecurityProviderRole::Owner(id))
+            .filter(|one| one.applied.held.is_positive());
+        let keys: Vec<SecurityCommitmentKey> = owed.map(|one| one.link.commitment_key()).collect();
         self.revalued.extend(keys);
     }
 }

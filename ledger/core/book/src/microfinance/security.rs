@@ -1,7 +1,7 @@
 //! The security of loans: guarantees, collateral and joint-liability groups.
 
 use super::action::CollateralKind;
-use super::remote::{PartyRole, SecurityLink};
+use super::remote::{SecurityLink, SecurityProviderRole};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
@@ -69,9 +69,10 @@ impl LoanSecurity {
     /// Returns the links to the guarantors and to the owners of pledged items.
     pub(crate) fn links(&self, loan_id: LoanId) -> Vec<SecurityLink> {
         let (borrower, product_id) = (self.borrower, self.product_id);
-        let guarantors = self.guarantees.keys().map(|guarantor| (*guarantor, PartyRole::Guarantor));
-        let parties =
-            guarantors.chain(self.pledges.keys().map(|(owner, id)| (*owner, PartyRole::Owner(*id))));
+        let guarantors =
+            self.guarantees.keys().map(|guarantor| (*guarantor, SecurityProviderRole::Guarantor));
+        let parties = guarantors
+            .chain(self.pledges.keys().map(|(owner, id)| (*owner, SecurityProviderRole::Owner(*id))));
         parties.map(|(party, role)| SecurityLink { loan_id, party, role, borrower, product_id }).collect()
     }
 }

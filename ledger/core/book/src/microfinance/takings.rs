@@ -60,7 +60,7 @@ pub(crate) struct TakingsLoan {
     /// The day of the last change. During day-end it can be ahead of the business date.
     pub(crate) as_of: Day,
     /// The next day at whose start day-end must process the loan.
-    pub(crate) wakes_on: Option<Day>,
+    pub(crate) next_processing_day: Option<Day>,
 }
 
 /// Returns a percentage of an amount, rounded half up.
@@ -91,7 +91,7 @@ impl TakingsLoan {
             fee_earned: Money::ZERO,
             provision: Money::ZERO,
             as_of: today,
-            wakes_on: None,
+            next_processing_day: None,
         }
     }
 
@@ -235,6 +235,6 @@ impl TakingsLoan {
         } else {
             self.next_due_date_and_amount(self.as_of).map(|(on, _)| on)
         };
-        self.wakes_on = last_unchanged.and_then(|last| last.plus_days(1));
+        self.next_processing_day = last_unchanged.and_then(|last| last.plus_days(1));
     }
 }

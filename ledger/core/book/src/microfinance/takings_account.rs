@@ -57,7 +57,7 @@ pub(crate) fn is_sale(record: &Transfer, loan: &TakingsLoan) -> bool {
 
 impl TakingsLoan {
     /// Returns the loan's share of a credit, regardless of the amount owed.
-    pub(crate) fn share_of_credit(&self, record: &Transfer) -> Money {
+    pub(crate) fn loan_share_of_incoming_transfer(&self, record: &Transfer) -> Money {
         if is_sale(record, self) {
             share_of_sale(record.amount, self.terms.share_millionths())
         } else {
@@ -96,8 +96,10 @@ impl TakingsAccount {
         let loan = self.loans.get(interval.loan)?;
         let amount = match interval.end {
             Some((end, _)) if end < sale.timestamp => return None,
-            Some((end, repaid)) if end == sale.timestamp => repaid.min(loan.share_of_credit(sale)),
-            Some(_) | None => loan.share_of_credit(sale),
+            Some((end, repaid)) if end == sale.timestamp => {
+                repaid.min(loan.loan_share_of_incoming_transfer(sale))
+            }
+            Some(_) | None => loan.loan_share_of_incoming_transfer(sale),
         };
         Some(SaleReversalRefund {
             loan: interval.loan,

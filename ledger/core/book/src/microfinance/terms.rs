@@ -49,7 +49,7 @@ pub(crate) fn divide_rounded(dividend: u128, divisor: u128) -> u128 {
 impl TakingsTerms {
     /// Returns the terms with a minimum of the total owed divided by `divisor`, rounded half up.
     #[must_use]
-    pub fn with_minimum_divisor(self, divisor: u16) -> Self {
+    pub fn with_minimum_payment_divisor(self, divisor: u16) -> Self {
         Self {
             minimum: Amount::new(divide_rounded(self.total_repayable_minor_units(), u128::from(divisor))),
             ..self

@@ -68,7 +68,7 @@ fn minimums_and_widths(rows: &[u8], row_bytes: usize) -> (Vec<u8>, Vec<u8>) {
 }
 
 impl PackedRows {
-    fn without_rows(minimums: &[u8], widths: &[u8]) -> Self {
+    fn with_layout_only(minimums: &[u8], widths: &[u8]) -> Self {
         let columns = (0..=u16::MAX).zip(column_values(minimums)).zip(widths);
         let columns = columns.map(|((number, min), width)| VaryingColumn { min, number, width: *width });
         Self {
@@ -88,7 +88,7 @@ impl PackedRows {
     pub(crate) fn pack(rows: &[u8], row_bytes: usize) -> Self {
         assert!(row_bytes.is_multiple_of(COLUMN_BYTES), "a row consists of whole columns");
         let (minimums, widths) = minimums_and_widths(rows, row_bytes);
-        let packed = Self::without_rows(&minimums, &widths);
+        let packed = Self::with_layout_only(&minimums, &widths);
         let mut bits = vec![0; packed.packed_bytes(rows.len() / row_bytes)];
         let (mut buffer, mut buffered_bits, mut written) = (0_u64, 0_usize, 0_usize);
         for row in rows.chunks_exact(row_bytes) {
@@ -121,7 +121,7 @@ impl PackedRows {
     pub(crate) fn decode(bytes: &[u8], row_bytes: usize, count: usize) -> Option<Self> {
         let (minimums, rest) = bytes.split_at_checked(row_bytes)?;
         let (widths, bits) = rest.split_at_checked(row_bytes / COLUMN_BYTES)?;
-        let packed = Self::without_rows(minimums, widths);
+        let packed = Self::with_layout_only(minimums, widths);
         let is_valid = row_bytes.is_multiple_of(COLUMN_BYTES)
             && widths.iter().all(|width| u32::from(*width) <= u32::BITS)
             && bits.len() == packed.packed_bytes(count);

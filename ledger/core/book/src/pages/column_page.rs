@@ -47,7 +47,7 @@ impl ColumnPage {
     }
 
     /// Returns whether a compressed page is in this form rather than LZ4.
-    pub fn is_stored_form(stored: &[u8]) -> bool {
+    pub fn is_column_encoded(stored: &[u8]) -> bool {
         stored.first() == Some(&FORMAT_MARKER)
     }
 
@@ -87,7 +87,7 @@ mod tests {
 
     /// The expected bytes are derived by hand from the table in the module documentation.
     #[test]
-    fn stored_form_is_stable() {
+    fn column_encoding_is_stable() {
         let records: Vec<[u32; 2]> = (0..8_192).map(|number| [0x0102_0304, 10 + number % 4]).collect();
         let header = [0, 8, 0, 4, 3, 2, 1, 10, 0, 0, 0, 0, 2];
         let expected = [&header[..], &[0b1110_0100; 2_048], &[0; 8]].concat();

@@ -54,7 +54,7 @@ pub(crate) trait AnyTieredTable {
 }
 
 /// The maximum number of pages in one run of a checkpoint's layout; see `encode_layout`.
-const RUN_PAGES_MAX: usize = 1 << 15;
+const LAYOUT_RUN_PAGES_MAX: usize = 1 << 15;
 
 fn page_number(page: usize) -> u32 {
     u32::try_from(page).expect("a table has fewer than 2^32 pages")
@@ -402,7 +402,7 @@ impl<T: Record, const PER_PAGE: usize> AnyTieredTable for TieredTable<T, PER_PAG
             PageRepresentation::Sparse(_) => 3,
         };
         let runs = self.table.pages.chunk_by(|one, other| kind(one) == kind(other));
-        for run in runs.flat_map(|run| run.chunks(RUN_PAGES_MAX)) {
+        for run in runs.flat_map(|run| run.chunks(LAYOUT_RUN_PAGES_MAX)) {
             writer.u8(kind(&run[0]));
             writer.list(run, |writer, page| {
                 if let PageRepresentation::Sparse(page) = page {

@@ -15,13 +15,13 @@ const TAG_APPROVE_FILE: u8 = 2;
 const TAG_CANCEL_FILE: u8 = 3;
 const TAG_REPORT_PROGRESS: u8 = 4;
 const TAG_DECIDE_POST_OR_VOID: u8 = 5;
-const TAG_SET_INSTRUCTION: u8 = 6;
-const TAG_WITHDRAW_INSTRUCTION: u8 = 7;
+const TAG_SET_STANDING_INSTRUCTION: u8 = 6;
+const TAG_WITHDRAW_STANDING_INSTRUCTION: u8 = 7;
 const TAG_BEGIN_DAY: u8 = 8;
 
-const TAG_NEXT_CONTINUE: u8 = 0;
-const TAG_NEXT_WAIT_FOR_DAY: u8 = 1;
-const TAG_NEXT_DONE: u8 = 2;
+const TAG_PROGRESS_CONTINUE: u8 = 0;
+const TAG_PROGRESS_WAIT_FOR_DAY: u8 = 1;
+const TAG_PROGRESS_DONE: u8 = 2;
 
 impl FieldWriter {
     /// Truncates an extremely long string. The truncated string is still rejected as too long.
@@ -31,7 +31,7 @@ impl FieldWriter {
         self.bytes.extend_from_slice(text.as_bytes());
     }
 
-    fn write_batch_file(&mut self, file: &BatchFile) {
+    fn write_payment_file(&mut self, file: &BatchFile) {
         self.u128(file.key);
         for text in [&file.message_id, &file.initiator, &file.format, &file.submitted_by] {
             self.write_text(text);
@@ -49,27 +49,27 @@ impl FieldWriter {
         self.u8(u8::from(file.needs_release));
     }
 
-    fn write_batch_progress(&mut self, progress: &BatchProgress) {
+    fn write_payment_file_progress(&mut self, progress: &BatchProgress) {
         self.u64(progress.position);
         self.u64(progress.taken);
         self.u128(progress.taken_sum.get());
         self.u64(progress.refused);
     }
 
-    fn write_batch_entry(&mut self, entry: &BatchEntry) {
-        self.write_batch_file(&entry.file);
+    fn write_payment_file_entry(&mut self, entry: &BatchEntry) {
+        self.write_payment_file(&entry.file);
         self.u16(entry.state.number());
         self.i32(entry.next_on.get());
         self.write_text(&entry.released_by);
         self.write_text(&entry.cancelled_by);
-        self.write_batch_progress(&entry.progress);
+        self.write_payment_file_progress(&entry.progress);
         self.u64(entry.submitted_at.get());
         self.u64(entry.changed_at.get());
         self.u64(entry.goes_since.get());
         self.u64(entry.goes_from);
     }
 
-    fn write_instruction(&mut self, instruction: &Instruction) {
+    fn write_standing_instruction(&mut self, instruction: &Instruction) {
         self.write_text(&instruction.name);
         self.u128(instruction.debit_account_id.get());
         self.u128(instruction.credit_account_id.get());
@@ -88,7 +88,7 @@ impl FieldWriter {
         self.i32(standing.started_through.get());
         self.u32(u32::try_from(standing.by_name.len()).unwrap_or(u32::MAX));
         for instruction in standing.by_name.values() {
-            self.write_instruction(instruction);
+            self.write_standing_instruction(instruction);
         }
     }
 }
@@ -102,7 +102,7 @@ impl FieldReader<'_> {
         String::from_utf8(bytes).ok()
     }
 
-    fn read_batch_file(&mut self) -> Option<BatchFile> {
+    fn read_payment_file(&mut self) -> Option<BatchFile> {
         let key = self.u128()?;
         let [message_id, initiator, format, submitted_by] =
             [self.read_text()?, self.read_text()?, self.read_text()?, self.read_text()?];
@@ -131,7 +131,7 @@ impl FieldReader<'_> {
         })
     }
 
-    fn read_batch_progress(&mut self) -> Option<BatchProgress> {
+    fn read_payment_file_progress(&mut self) -> Option<BatchProgress> {
         Some(BatchProgress {
             position: self.u64()?,
             taken: self.u64()?,
@@ -140,14 +140,14 @@ impl FieldReader<'_> {
         })
     }
 
-    fn read_batch_entry(&mut self) -> Option<BatchEntry> {
+    fn read_payment_file_entry(&mut self) -> Option<BatchEntry> {
         Some(BatchEntry {
-            file: self.read_batch_file()?,
+            file: self.read_payment_file()?,
             state: BatchState::from_number(self.u16()?)?,
             next_on: BusinessDate::new(self.i32()?),
             released_by: self.read_text()?,
             cancelled_by: self.read_text()?,
-            progress: self.read_batch_progress()?,
+            progress: self.read_payment_file_progress()?,
             submitted_at: Timestamp::new(self.u64()?),
             changed_at: Timestamp::new(self.u64()?),
             goes_since: Timestamp::new(self.u64()?),
@@ -155,7 +155,7 @@ impl FieldReader<'_> {
         })
     }
 
-    fn read_instruction(&mut self) -> Option<Instruction> {
+    fn read_standing_instruction(&mut self) -> Option<Instruction> {
         Some(Instruction {
             name: self.read_text()?,
             debit_account_id: AccountId::new(self.u128()?),
@@ -177,7 +177,7 @@ impl FieldReader<'_> {
             ..StandingInstructions::default()
         };
         for _ in 0..self.u32()? {
-            let instruction = self.read_instruction()?;
+            let instruction = self.read_standing_instruction()?;
             standing.by_name.insert(instruction.name.clone(), instruction);
         }
         Some(standing)
@@ -191,7 +191,7 @@ impl BatchOrder {
         match self {
             Self::Enter(file) => {
                 writer.u8(TAG_REGISTER_FILE);
-                writer.write_batch_file(file);
+                writer.write_payment_file(file);
             }
             Self::Release { key, by } | Self::Cancel { key, by } => {
                 writer.u8(if matches!(self, Self::Release { .. }) {
@@ -205,11 +205,11 @@ impl BatchOrder {
             Self::Report { key, progress, next } => {
                 writer.u8(TAG_REPORT_PROGRESS);
                 writer.u128(*key);
-                writer.write_batch_progress(progress);
+                writer.write_payment_file_progress(progress);
                 let (number, day) = match next {
-                    Next::GoesOn => (TAG_NEXT_CONTINUE, BusinessDate::ZERO),
-                    Next::WaitsFor(day) => (TAG_NEXT_WAIT_FOR_DAY, *day),
-                    Next::Done => (TAG_NEXT_DONE, BusinessDate::ZERO),
+                    Next::GoesOn => (TAG_PROGRESS_CONTINUE, BusinessDate::ZERO),
+                    Next::WaitsFor(day) => (TAG_PROGRESS_WAIT_FOR_DAY, *day),
+                    Next::Done => (TAG_PROGRESS_DONE, BusinessDate::ZERO),
                 };
                 writer.u8(number);
                 writer.i32(day.get());
@@ -220,11 +220,11 @@ impl BatchOrder {
                 writer.u8(u8::from(*decision == Decision::Post));
             }
             Self::Instruct(instruction) => {
-                writer.u8(TAG_SET_INSTRUCTION);
-                writer.write_instruction(instruction);
+                writer.u8(TAG_SET_STANDING_INSTRUCTION);
+                writer.write_standing_instruction(instruction);
             }
             Self::Withdraw { name, by } => {
-                writer.u8(TAG_WITHDRAW_INSTRUCTION);
+                writer.u8(TAG_WITHDRAW_STANDING_INSTRUCTION);
                 writer.write_text(name);
                 writer.write_text(by);
             }
@@ -254,15 +254,15 @@ impl BatchOrder {
 
     fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         match reader.u8()? {
-            TAG_REGISTER_FILE => Some(Self::Enter(Box::new(reader.read_batch_file()?))),
+            TAG_REGISTER_FILE => Some(Self::Enter(Box::new(reader.read_payment_file()?))),
             TAG_APPROVE_FILE => Some(Self::Release { key: reader.u128()?, by: reader.read_text()? }),
             TAG_CANCEL_FILE => Some(Self::Cancel { key: reader.u128()?, by: reader.read_text()? }),
             TAG_REPORT_PROGRESS => {
-                let (key, progress) = (reader.u128()?, reader.read_batch_progress()?);
+                let (key, progress) = (reader.u128()?, reader.read_payment_file_progress()?);
                 let next = match (reader.u8()?, BusinessDate::new(reader.i32()?)) {
-                    (TAG_NEXT_CONTINUE, _) => Next::GoesOn,
-                    (TAG_NEXT_WAIT_FOR_DAY, day) => Next::WaitsFor(day),
-                    (TAG_NEXT_DONE, _) => Next::Done,
+                    (TAG_PROGRESS_CONTINUE, _) => Next::GoesOn,
+                    (TAG_PROGRESS_WAIT_FOR_DAY, day) => Next::WaitsFor(day),
+                    (TAG_PROGRESS_DONE, _) => Next::Done,
                     _ => return None,
                 };
                 Some(Self::Report { key, progress, next })
@@ -272,8 +272,10 @@ impl BatchOrder {
                 let decision = if reader.flag()? { Decision::Post } else { Decision::Void };
                 Some(Self::Decide { key, decision })
             }
-            TAG_SET_INSTRUCTION => Some(Self::Instruct(Box::new(reader.read_instruction()?))),
-            TAG_WITHDRAW_INSTRUCTION => {
+            TAG_SET_STANDING_INSTRUCTION => {
+                Some(Self::Instruct(Box::new(reader.read_standing_instruction()?)))
+            }
+            TAG_WITHDRAW_STANDING_INSTRUCTION => {
                 Some(Self::Withdraw { name: reader.read_text()?, by: reader.read_text()? })
             }
             TAG_BEGIN_DAY => Some(Self::Begin { day: BusinessDate::new(reader.i32()?) }),
@@ -289,7 +291,7 @@ impl BatchReply {
         writer.u64(self.outcome.timestamp.get());
         writer.u16(self.outcome.status.number());
         if let Some(entry) = &self.entry {
-            writer.write_batch_entry(entry);
+            writer.write_payment_file_entry(entry);
         }
         writer.bytes
     }
@@ -299,7 +301,7 @@ impl BatchReply {
         let mut reader = FieldReader::new(bytes);
         let timestamp = Timestamp::new(reader.u64()?);
         let status = BatchStatus::from_number(reader.u16()?)?;
-        let entry = if reader.is_at_end() { None } else { Some(Box::new(reader.read_batch_entry()?)) };
+        let entry = if reader.is_at_end() { None } else { Some(Box::new(reader.read_payment_file_entry()?)) };
         reader.is_at_end().then_some(Self { outcome: Outcome { timestamp, status }, entry })
     }
 }
@@ -317,7 +319,7 @@ impl Batches {
                 entry.file.message_id.len() <= TEXT_BYTES_MAX,
                 "registered message ids are within the length limit"
             );
-            writer.write_batch_entry(entry);
+            writer.write_payment_file_entry(entry);
         }
         if self.standing != StandingInstructions::default() {
             writer.write_standing_instructions(&self.standing);
@@ -330,11 +332,11 @@ impl Batches {
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         for entry in self.by_key.values() {
             let mut writer = FieldWriter::default();
-            writer.write_batch_file(&entry.file);
+            writer.write_payment_file(&entry.file);
             writer.u16(entry.state.number());
             writer.write_text(&entry.released_by);
             writer.write_text(&entry.cancelled_by);
-            writer.write_batch_progress(&entry.progress);
+            writer.write_payment_file_progress(&entry.progress);
             sink(&writer.bytes);
         }
         if self.standing != StandingInstructions::default() {
@@ -365,7 +367,7 @@ impl Batches {
     fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         let mut batches = Self::default();
         for _ in 0..reader.u32()? {
-            let entry = reader.read_batch_entry()?;
+            let entry = reader.read_payment_file_entry()?;
             batches.by_key.insert(entry.file.key, entry);
         }
         // If only page padding remains, there are no standing instructions.

@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn instructions_of_started_days_are_fixed() {
+    fn standing_instructions_of_started_days_cannot_change() {
         let mut batches = Batches::default();
         let mut apply = |command: BatchOrder| batches.take(&command, Timestamp::new(9)).outcome.status;
         let create = |instruction: Instruction| BatchOrder::Instruct(Box::new(instruction));

@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn sample_batch_file(needs_approval: bool) -> BatchFile {
+fn sample_payment_file(needs_approval: bool) -> BatchFile {
     BatchFile {
         key: 7,
         message_id: "SALARIES-1".into(),
@@ -23,12 +23,12 @@ fn actor_name(name: &str) -> String {
 }
 
 #[test]
-fn one_key_has_one_content() {
+fn reused_file_key_with_different_content_is_rejected() {
     let mut batches = Batches::default();
-    let register = BatchOrder::Enter(Box::new(sample_batch_file(false)));
+    let register = BatchOrder::Enter(Box::new(sample_payment_file(false)));
     assert_eq!(apply_and_get_status(&mut batches, &register), BatchStatus::Created);
     assert_eq!(apply_and_get_status(&mut batches, &register), BatchStatus::Exists);
-    let other = BatchOrder::Enter(Box::new(BatchFile { content: [1; 32], ..sample_batch_file(false) }));
+    let other = BatchOrder::Enter(Box::new(BatchFile { content: [1; 32], ..sample_payment_file(false) }));
     assert_eq!(apply_and_get_status(&mut batches, &other), BatchStatus::ExistsWithDifferentContent);
 }
 
@@ -36,11 +36,14 @@ fn one_key_has_one_content() {
 fn same_content_requires_same_totals() {
     let mut batches = Batches::default();
     let register = |file| BatchOrder::Enter(Box::new(file));
-    assert_eq!(apply_and_get_status(&mut batches, &register(sample_batch_file(false))), BatchStatus::Created);
+    assert_eq!(
+        apply_and_get_status(&mut batches, &register(sample_payment_file(false))),
+        BatchStatus::Created
+    );
     for other in [
-        BatchFile { sum: Amount::new(1), ..sample_batch_file(false) },
-        BatchFile { items: 2, ..sample_batch_file(false) },
-        BatchFile { ledger: LedgerCode::new(156), ..sample_batch_file(false) },
+        BatchFile { sum: Amount::new(1), ..sample_payment_file(false) },
+        BatchFile { items: 2, ..sample_payment_file(false) },
+        BatchFile { ledger: LedgerCode::new(156), ..sample_payment_file(false) },
     ] {
         let command = register(other);
         assert_eq!(apply_and_get_status(&mut batches, &command), BatchStatus::ExistsWithDifferentContent);
@@ -51,17 +54,20 @@ fn same_content_requires_same_totals() {
     let resubmitted = BatchFile {
         submitted_by: actor_name("bo"),
         first_on: BusinessDate::new(9),
-        ..sample_batch_file(true)
+        ..sample_payment_file(true)
     };
     assert_eq!(apply_and_get_status(&mut batches, &register(resubmitted)), BatchStatus::Exists);
-    assert_eq!(batches.get(7).map(|entry| &entry.file), Some(&sample_batch_file(false)));
+    assert_eq!(batches.get(7).map(|entry| &entry.file), Some(&sample_payment_file(false)));
 }
 
 #[test]
 fn overlong_text_is_rejected() {
     let mut batches = Batches::default();
     let with_id_length = |length: usize| {
-        BatchOrder::Enter(Box::new(BatchFile { message_id: "x".repeat(length), ..sample_batch_file(false) }))
+        BatchOrder::Enter(Box::new(BatchFile {
+            message_id: "x".repeat(length),
+            ..sample_payment_file(false)
+        }))
     };
     assert_eq!(
         apply_and_get_status(&mut batches, &with_id_length(TEXT_BYTES_MAX + 1)),
@@ -76,7 +82,7 @@ fn overlong_text_is_rejected() {
 fn approval_requires_a_second_user() {
     let mut batches = Batches::default();
     assert_eq!(
-        apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_batch_file(true)))),
+        apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_payment_file(true)))),
         BatchStatus::Created
     );
     let progress = BatchProgress::default();
@@ -98,7 +104,7 @@ fn cancellation_is_final() {
     let cancel = BatchOrder::Cancel { key: 7, by: actor_name("anna") };
     assert_eq!(apply_and_get_status(&mut batches, &cancel), BatchStatus::NotFound);
     assert_eq!(
-        apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_batch_file(false)))),
+        apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_payment_file(false)))),
         BatchStatus::Created
     );
     let excessive = BatchProgress { taken: 4, ..BatchProgress::default() };
@@ -115,7 +121,7 @@ fn cancellation_is_final() {
 #[test]
 fn final_report_records_where_cancelled_file_stopped() {
     let mut batches = Batches::default();
-    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_batch_file(false))));
+    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_payment_file(false))));
     let report = |position, taken| {
         let progress = BatchProgress { position, taken, ..BatchProgress::default() };
         BatchOrder::Report { key: 7, progress, next: Next::GoesOn }
@@ -148,7 +154,7 @@ fn throughput_is_measured_from_the_last_pause() {
         let progress = BatchProgress { position, ..BatchProgress::default() };
         BatchOrder::Report { key: 7, progress, next: Next::GoesOn }
     };
-    let many = BatchFile { items: 100, ..sample_batch_file(false) };
+    let many = BatchFile { items: 100, ..sample_payment_file(false) };
     assert_eq!(apply_at(5, &BatchOrder::Enter(Box::new(many))), (5, 0));
     assert_eq!(apply_at(6, &report(10)), (5, 0));
     assert_eq!(apply_at(600, &report(30)), (600, 30), "the run was interrupted");
@@ -159,7 +165,7 @@ fn throughput_is_measured_from_the_last_pause() {
 #[test]
 fn audit_detects_invariant_violations() {
     let mut batches = Batches::default();
-    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_batch_file(true))));
+    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_payment_file(true))));
     assert_eq!(batches.audit(), Vec::<String>::new());
     let corruptions: [fn(&mut BatchEntry); 4] = [
         |entry| entry.state = BatchState::GoesOn,
@@ -175,9 +181,9 @@ fn audit_detects_invariant_violations() {
 }
 
 #[test]
-fn held_file_is_decided_once_and_voided_before_cancellation() {
+fn reserved_file_is_resolved_once_and_voided_before_cancellation() {
     let mut batches = Batches::default();
-    let held = |key| BatchFile { key, acceptance: Acceptance::Held, ..sample_batch_file(false) };
+    let held = |key| BatchFile { key, acceptance: Acceptance::Held, ..sample_payment_file(false) };
     let decide = |key, decision| BatchOrder::Decide { key, decision };
     let done = |key| BatchOrder::Report { key, progress: BatchProgress::default(), next: Next::Done };
     let cancel = |key| BatchOrder::Cancel { key, by: actor_name("anna") };
@@ -188,7 +194,7 @@ fn held_file_is_decided_once_and_voided_before_cancellation() {
             BatchStatus::Created
         );
     }
-    let plain = BatchFile { key: 9, ..sample_batch_file(false) };
+    let plain = BatchFile { key: 9, ..sample_payment_file(false) };
     assert_eq!(apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(plain))), BatchStatus::Created);
     assert_eq!(apply_and_get_status(&mut batches, &decide(9, Decision::Post)), BatchStatus::NotHeld);
     assert_eq!(apply_and_get_status(&mut batches, &decide(7, Decision::Post)), BatchStatus::Created);
@@ -209,7 +215,7 @@ fn held_file_is_decided_once_and_voided_before_cancellation() {
 #[test]
 fn registry_commands_and_replies_round_trip() {
     let mut batches = Batches::default();
-    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_batch_file(true))));
+    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_payment_file(true))));
     apply_and_get_status(&mut batches, &BatchOrder::Release { key: 7, by: actor_name("bo") });
     let progress = BatchProgress { position: 2, taken: 1, taken_sum: Amount::new(5), refused: 1 };
     let next = Next::WaitsFor(BusinessDate::new(20_000));
@@ -219,7 +225,7 @@ fn registry_commands_and_replies_round_trip() {
     assert_eq!(Batches::from_bytes(&[]).unwrap(), Batches::default());
     assert!(Batches::from_bytes(&bytes[1..]).is_err());
     for command in [
-        BatchOrder::Enter(Box::new(sample_batch_file(true))),
+        BatchOrder::Enter(Box::new(sample_payment_file(true))),
         BatchOrder::Release { key: 7, by: actor_name("bo") },
         BatchOrder::Cancel { key: 7, by: actor_name("bo") },
         BatchOrder::Report { key: 7, progress, next },

@@ -8,13 +8,13 @@
 //! - Transfers that the ledger posts itself follow from terms and cannot be reversed, because the next
 //!   day-end would continue from totals that no longer hold.
 //!
-//! **Limits.** The legs of an exchange must be close together in their chain ([`LEG_DISTANCE_MAX`]). Only the
+//! **Limits.** The legs of an exchange must be close together in their chain ([`EXCHANGE_LEG_DISTANCE_MAX`]). Only the
 //! debtor's shard knows who holds the parts of a claim, so a sale is detected only if that shard posts
 //! something.
 
 use super::{BalanceEffect, PlanningView, SpendingKind, TransferPlan, TransferRejection, TransferRequest};
 use crate::account::AccountFlags;
-use crate::bank_ids::{Originator, is_bank_id};
+use crate::bank_ids::{Originator, is_bank_generated_id};
 use crate::customer::CustomerState;
 use crate::purpose::PaymentStep;
 use crate::quantity::{AccountSlot, TransferId};
@@ -24,7 +24,7 @@ use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags};
 
 /// The maximum distance between the legs of a reversed exchange. A chain can contain thousands of transfers.
-const LEG_DISTANCE_MAX: usize = 64;
+const EXCHANGE_LEG_DISTANCE_MAX: usize = 64;
 
 impl PlanningView<'_> {
     /// Plans a transfer, given the events of its command and its index among them.
@@ -46,7 +46,7 @@ impl PlanningView<'_> {
         let Some(payment) = reversed_payment_id(request.transfer) else { return Ok(plan) };
         // Transfers replayed from an export refer to the ids of another ledger.
         let is_known = || !request.has_flags(TransferFlags::IMPORTED) || self.find_record(payment).is_some();
-        if is_bank_id(payment.get()) && is_known() {
+        if is_bank_generated_id(payment.get()) && is_known() {
             return request.reject_with(Status::TakesBackTheBanksOwn);
         }
         if !request.has_flags(TransferFlags::IMPORTED)
@@ -114,9 +114,11 @@ impl PlanningView<'_> {
     fn reverses_all_legs(&self, exchange: u128, (events, index): (&[Transfer], usize)) -> bool {
         let is_linked =
             |index: usize| events.get(index).is_some_and(|event| event.flags.contains(TransferFlags::LINKED));
-        let before = (0..index).rev().take(LEG_DISTANCE_MAX).take_while(|before| is_linked(*before)).last();
+        let before =
+            (0..index).rev().take(EXCHANGE_LEG_DISTANCE_MAX).take_while(|before| is_linked(*before)).last();
         let first = before.unwrap_or(index);
-        let after = (index..events.len()).take(LEG_DISTANCE_MAX).take_while(|at| is_linked(*at)).count();
+        let after =
+            (index..events.len()).take(EXCHANGE_LEG_DISTANCE_MAX).take_while(|at| is_linked(*at)).count();
         let chain_events = events.get(first..).unwrap_or_default();
         let count = index.saturating_sub(first).saturating_add(after).saturating_add(1);
         let mut legs: Vec<&Transfer> = chain_events

@@ -1,7 +1,7 @@
 //! Classifies a transfer for spending rules and limits, and computes its effect on the amounts spent.
 
 use super::{BalanceEffect, PlanningView, TransferPlan, TransferRequest};
-use crate::bank_ids::{Originator, is_bank_id};
+use crate::bank_ids::{Originator, is_bank_generated_id};
 use crate::book::Book;
 use crate::clearing::{Step, is_clearing, step_id};
 use crate::customer::CustomerState;
@@ -49,7 +49,7 @@ struct CompletedPayment {
 /// a due claim. Such a record never counted as spending.
 fn is_bank_posting(record: &Transfer) -> bool {
     let code = record.code.get();
-    is_bank_id(record.id.get())
+    is_bank_generated_id(record.id.get())
         || is_loan_code(code)
         || matches!(code, DUE_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
 }

@@ -107,7 +107,7 @@ impl PlanningView<'_> {
         let is_reservation = request.has_flags(TransferFlags::PENDING);
         let is_control_account = |account| {
             request.initiator == Originator::Client
-                && self.book.loans.is_closed_to_clients(account, is_reservation)
+                && self.book.loans.is_restricted_control_account(account, is_reservation)
         };
         if is_control_account(transfer.debit_account_id) {
             return request.reject_with(Status::DebitAccountIsAControlAccount);
@@ -190,12 +190,13 @@ impl PlanningView<'_> {
             return request.reject_with(Status::OverflowsTimeout);
         }
         if debit.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
-            && debits_after > self.bound_plus_limit(sides.debit_slot, debit, debit.credits_posted)
+            && debits_after > self.bound_plus_overdraft_limit(sides.debit_slot, debit, debit.credits_posted)
         {
             return request.reject_with(Status::ExceedsCredits);
         }
         if credit.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
-            && credits_after > self.bound_plus_limit(sides.credit_slot, credit, credit.debits_posted)
+            && credits_after
+                > self.bound_plus_overdraft_limit(sides.credit_slot, credit, credit.debits_posted)
         {
             return request.reject_with(Status::ExceedsDebits);
         }
@@ -256,7 +257,7 @@ impl PlanningView<'_> {
     }
 
     #[inline]
-    fn bound_plus_limit(&self, slot: AccountSlot, account: &Account, bound: Amount) -> Amount {
+    fn bound_plus_overdraft_limit(&self, slot: AccountSlot, account: &Account, bound: Amount) -> Amount {
         if account.flags.contains(AccountFlags::HAS_LIMIT) {
             return bound.checked_add(self.account_limit(slot)).unwrap_or(Amount::MAX);
         }
@@ -289,15 +290,15 @@ fn closed_account_status(sides: TransferAccounts<'_>) -> Option<Status> {
     sides.credit.flags.contains(AccountFlags::CLOSED).then_some(Status::CreditAccountAlreadyClosed)
 }
 
-const SUM_FITS_INVARIANT: &str =
+const TOTAL_NO_OVERFLOW_INVARIANT: &str =
     "pending plus posted cannot overflow: overflows_debits and overflows_credits are rejected";
 
 fn pending_plus_posted_debits(account: &Account) -> Amount {
-    account.debits_posted.checked_add(account.debits_pending).expect(SUM_FITS_INVARIANT)
+    account.debits_posted.checked_add(account.debits_pending).expect(TOTAL_NO_OVERFLOW_INVARIANT)
 }
 
 fn pending_plus_posted_credits(account: &Account) -> Amount {
-    account.credits_posted.checked_add(account.credits_pending).expect(SUM_FITS_INVARIANT)
+    account.credits_posted.checked_add(account.credits_pending).expect(TOTAL_NO_OVERFLOW_INVARIANT)
 }
 
 /// Returns the first rule that the fields violate on their own, regardless of the book's state.

@@ -12,7 +12,7 @@ use crate::transfer::TransferFlags;
 
 impl Book {
     /// Reserves the funds of an outgoing payment.
-    pub(super) fn reserve_outgoing(&mut self, plan: &TransferPlan) {
+    pub(super) fn reserve_outgoing_payment(&mut self, plan: &TransferPlan) {
         self.record_outgoing_spending(plan);
         let is_customer_initiated =
             !matches!(plan.spending, SpendingKind::Reversal(_) | SpendingKind::Exempt(Timestamp::ZERO));
@@ -29,11 +29,11 @@ impl Book {
     }
 
     /// Posts the reserved funds of an outgoing payment.
-    pub(super) fn settle_outgoing(&mut self, plan: &TransferPlan) {
+    pub(super) fn post_outgoing_payment(&mut self, plan: &TransferPlan) {
         let id = plan.record.id;
         if self.accounts.get(plan.debit).flags.contains(AccountFlags::RESTRICTED) {
             let outgoing = *self.pendings.get(id).expect("only a reserved payment is posted");
-            self.count_on_posting_date(plan, &outgoing);
+            self.count_spending_on_posting_date(plan, &outgoing);
         }
         // A payment made by the bank costs the customer nothing and does not count as customer activity.
         let is_customer_initiated = self.purposes.spending_timestamps.get(&id) != Some(&Timestamp::ZERO);
@@ -53,11 +53,11 @@ impl Book {
 
     /// Releases the reserved funds. The id is burned, and its marker stores the other shard's rejection
     /// reason.
-    pub(super) fn release_outgoing(&mut self, plan: &TransferPlan) {
+    pub(super) fn void_outgoing_payment(&mut self, plan: &TransferPlan) {
         self.record_outgoing_spending(plan);
         self.update_pending_balances(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
         self.remove_open_pending(plan.record.id);
-        self.burn_id_with_reason(plan.record.id, plan.record.user_data_32);
+        self.mark_id_rejected_with_reason(plan.record.id, plan.record.user_data_32);
     }
 
     /// Drops an outgoing payment that has moved to another shard together with its payer, leaving no trace
@@ -90,7 +90,7 @@ impl Book {
 
     /// Counts a payment as spent on the date of its record, which is the date used if it is reversed. It was
     /// reserved shortly before, usually on the same day.
-    fn count_on_posting_date(&mut self, plan: &TransferPlan, outgoing: &Pending) {
+    fn count_spending_on_posting_date(&mut self, plan: &TransferPlan, outgoing: &Pending) {
         let timestamps = [outgoing.transfer.timestamp, plan.record.timestamp];
         let [reserved_on, posted_on] = timestamps.map(|timestamp| self.spending_day(timestamp));
         let has_spending_override = self.purposes.spending_timestamps.contains_key(&plan.record.id);

@@ -106,7 +106,7 @@ impl Book {
         };
         if let Some(index) = payer.filter(is_counted).filter(|_| !paid_at.is_zero()) {
             let (paid_on, today) = (self.spending_day(paid_at), self.loans.today());
-            self.deposits.uncount_payment(index, paid_on, today);
+            self.deposits.decrement_payment_count(index, paid_on, today);
         }
     }
 }

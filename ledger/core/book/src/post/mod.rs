@@ -14,7 +14,7 @@ use crate::pendings::Pending;
 use crate::plan::{AccountPlan, BalanceEffect, SpendingKind, TransferPlan};
 use crate::quantity::{AccountSlot, Amount, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
-use crate::tail::burned_id_record;
+use crate::tail::rejected_id_record;
 use crate::transfer::{Transfer, TransferFlags};
 
 impl Book {
@@ -30,7 +30,7 @@ impl Book {
         if !plan.limit.is_zero() {
             self.accounts.set_limit(slot, plan.limit);
             if self.behaviour().compares_opening_on_account_retry() {
-                self.accounts.mark_opening_limit(slot);
+                self.accounts.mark_limit_as_set_at_opening(slot);
             }
             self.record_limit_change(plan.account.id, plan.limit, plan.account.timestamp);
         }
@@ -42,9 +42,9 @@ impl Book {
         let record = &plan.record;
         if record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             match plan.effect {
-                BalanceEffect::Settle { .. } => self.settle_outgoing(plan),
-                BalanceEffect::Release { .. } => self.release_outgoing(plan),
-                BalanceEffect::Reserve(_) | BalanceEffect::Post => self.reserve_outgoing(plan),
+                BalanceEffect::Settle { .. } => self.post_outgoing_payment(plan),
+                BalanceEffect::Release { .. } => self.void_outgoing_payment(plan),
+                BalanceEffect::Reserve(_) | BalanceEffect::Post => self.reserve_outgoing_payment(plan),
             }
             return;
         }
@@ -62,14 +62,14 @@ impl Book {
             self.pendings.open(plan.build_pending());
         }
         if !record.ended_id().is_zero() {
-            self.close_and_remember_pending(record.pending_id);
+            self.move_pending_to_resolved(record.pending_id);
         }
     }
 
     /// Posts a client's transfer. If either account holds the balance with an external party to loans, such as a
     /// funder, also records the payment as settling that balance.
     #[inline]
-    pub(crate) fn post_for_client(&mut self, plan: &TransferPlan) {
+    pub(crate) fn post_client_transfer(&mut self, plan: &TransferPlan) {
         self.post_transfer(plan);
         let Transfer { debit_account_id, credit_account_id, amount, .. } = plan.record;
         for (account, sign) in [(debit_account_id, 1), (credit_account_id, -1)] {
@@ -106,29 +106,29 @@ impl Book {
             self.record_spending(&TransferPlan { record, debit, credit, chain: now, effect, spending });
         }
         self.tail.push(&record, slots);
-        self.close_and_remember_pending(reserved.id);
+        self.move_pending_to_resolved(reserved.id);
     }
 
     /// Marks an id as permanently rejected.
     pub(crate) fn mark_id_permanently_rejected(&mut self, id: TransferId) {
-        self.burn_id_with_reason(id, 0);
+        self.mark_id_rejected_with_reason(id, 0);
     }
 
     /// Like [`Book::mark_id_permanently_rejected`], but stores the reason in `user_data_32`, because the source
     /// shard may request it again.
-    pub(crate) fn burn_leg_id(&mut self, id: TransferId, status: CreateTransferStatus) {
-        self.burn_id_with_reason(id, u32::from(status.number()));
+    pub(crate) fn mark_leg_id_rejected(&mut self, id: TransferId, status: CreateTransferStatus) {
+        self.mark_id_rejected_with_reason(id, u32::from(status.number()));
     }
 
     /// Burns an id with a numeric reason; zero means no reason.
-    fn burn_id_with_reason(&mut self, id: TransferId, reason: u32) {
+    fn mark_id_rejected_with_reason(&mut self, id: TransferId, reason: u32) {
         self.tail.reserve_record_space();
         let record =
-            Transfer { user_data_32: reason, ..burned_id_record(id, self.tail.last_transfer_timestamp()) };
+            Transfer { user_data_32: reason, ..rejected_id_record(id, self.tail.last_transfer_timestamp()) };
         self.tail.push(&record, [NO_SLOT, NO_SLOT]);
     }
 
-    fn close_and_remember_pending(&mut self, id: TransferId) {
+    fn move_pending_to_resolved(&mut self, id: TransferId) {
         let resolved = self.remove_open_pending(id);
         self.ended_pendings.insert(id, resolved.transfer);
     }

@@ -56,7 +56,7 @@ pub struct AccountRestrictions {
 /// The balance that remained when a spending rule ended and is owed to an account on another shard. The cluster
 /// makes the payment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct RemainderPayment {
+pub(crate) struct SpendingRuleRemainderPayment {
     pub(crate) from: AccountSlot,
     pub(crate) to: AccountId,
     pub(crate) amount: Amount,
@@ -113,7 +113,7 @@ pub struct Purposes {
     /// Open reservations that count as spent at a timestamp other than their own; zero means never.
     pub(crate) spending_timestamps: BTreeMap<TransferId, Timestamp>,
     /// Remainders that are to be paid to other shards.
-    pub(crate) remainders: BTreeMap<TransferId, RemainderPayment>,
+    pub(crate) remainders: BTreeMap<TransferId, SpendingRuleRemainderPayment>,
 }
 
 impl Purposes {
@@ -154,12 +154,12 @@ impl Purposes {
     }
 
     /// Returns the first day at whose start an account's remainder is to be transferred.
-    pub(crate) fn first_remainder_date(&self) -> Option<Day> {
+    pub(crate) fn earliest_rule_remainder_date(&self) -> Option<Day> {
         self.remainder_dates.first().map(|(day, _)| *day)
     }
 
     /// Returns the first account whose remainder is to be transferred by a day.
-    pub(crate) fn next_remainder_account(&self, by: Day) -> Option<AccountSlot> {
+    pub(crate) fn next_account_with_rule_remainder(&self, by: Day) -> Option<AccountSlot> {
         self.remainder_dates.first().filter(|(day, _)| *day <= by).map(|(_, slot)| *slot)
     }
 
@@ -238,7 +238,7 @@ impl Purposes {
         self.remainders = reader.map(|reader| {
             let id = TransferId::new(reader.u128()?);
             let (from, to) = (AccountSlot::new(reader.u32()?), reader.account()?);
-            Some((id, RemainderPayment { from, to, amount: reader.amount()? }))
+            Some((id, SpendingRuleRemainderPayment { from, to, amount: reader.amount()? }))
         })?;
         Some(())
     }

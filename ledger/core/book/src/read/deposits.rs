@@ -2,7 +2,7 @@
 
 use crate::book::Book;
 use crate::deposit::product::{DepositProduct, OverdrawnDays};
-use crate::deposit::register::{Deposits, NO_WAKE_DAY, day_from_number, holder_balance};
+use crate::deposit::register::{Deposits, NO_PROCESSING_DAY, day_from_number, holder_balance};
 use crate::deposit::view::DepositView;
 use crate::quantity::{AccountId, BusinessDate, TransferId};
 use fen_deposits::{Deposit, DepositTerms, PostingKind, RunningDeposit, Term};
@@ -44,7 +44,7 @@ impl Book {
             Some(matures_on) => self.unposted_term_interest(index, matures_on.min(today), today),
             None => self.interest_earned_between(index, from, today, &balances),
         };
-        let wakes_on = Some(record.wakes_on).filter(|on| *on != NO_WAKE_DAY);
+        let next_processing_day = Some(record.next_processing_day).filter(|on| *on != NO_PROCESSING_DAY);
         Some(DepositView {
             account_id,
             product_id: product.id,
@@ -62,7 +62,7 @@ impl Book {
             terms: product.terms.clone(),
             ledger: product.ledger,
             value_dates: self.deposits.value_dates(index),
-            next_posting_on: wakes_on.and_then(|on| day_from_number(on).plus_days(-1)),
+            next_posting_on: next_processing_day.and_then(|on| day_from_number(on).plus_days(-1)),
         })
     }
 

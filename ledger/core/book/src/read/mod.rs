@@ -265,14 +265,14 @@ impl Book {
             // entry.
             let mut closing = self.recorded_balances(slot);
             for chunk in self.tail.chunks().rev() {
-                match (AccountWalk { chunk, slot }).for_each_entry_rev(closing, &mut collect) {
+                match (AccountEntryScan { chunk, slot }).for_each_entry_rev(closing, &mut collect) {
                     ControlFlow::Continue(opening) => closing = opening,
                     ControlFlow::Break(()) => break,
                 }
             }
         } else {
             for chunk in self.tail.chunks() {
-                if (AccountWalk { chunk, slot }).for_each_entry(&mut collect).is_break() {
+                if (AccountEntryScan { chunk, slot }).for_each_entry(&mut collect).is_break() {
                     break;
                 }
             }
@@ -301,7 +301,7 @@ impl Book {
             if chunk.first() < number {
                 // Whether or not the walk stops early, `before` ends up with the balances after the last
                 // earlier entry.
-                let _flow = (AccountWalk { chunk, slot }).for_each_entry(
+                let _flow = (AccountEntryScan { chunk, slot }).for_each_entry(
                     &mut |record_number, _: &Transfer, balances| {
                         if record_number >= number {
                             return ControlFlow::Break(());
@@ -404,12 +404,12 @@ fn revert_record_from_balances(
 }
 
 /// A walk over one account's entries in one chunk.
-struct AccountWalk<'a> {
+struct AccountEntryScan<'a> {
     chunk: &'a Chunk,
     slot: AccountSlot,
 }
 
-impl AccountWalk<'_> {
+impl AccountEntryScan<'_> {
     /// Calls the callback with every record that affects the account and the balances after it, until the
     /// callback breaks.
     fn for_each_entry(

@@ -4,13 +4,13 @@ use crate::account::Account;
 use crate::book::Book;
 use crate::loan::classes::Classes;
 use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
-use crate::purpose::register::RemainderPayment;
+use crate::purpose::register::SpendingRuleRemainderPayment;
 use crate::quantity::{AccountId, Amount, Code, TransferId};
 use crate::receivables::register::{Receivables, day_from_number};
 use crate::receivables::tables::{Assignment, FLAG_VALUE_DATED, Hand};
 use crate::receivables::view::{Holding, ReceivableView, to_view};
 use crate::receivables::{DUE_CODE, RECOURSE_CODE};
-use crate::transfer::{Transfer, TransferFlags, VALUE_DATE_MARK};
+use crate::transfer::{Transfer, TransferFlags, VALUE_DATE_USER_DATA_MARKER};
 
 impl Book {
     /// Returns the register of claims, their parts and their assignments.
@@ -59,21 +59,22 @@ impl Book {
     }
 
     /// Returns the transfers that pay the remainders of ended rules to accounts on other shards.
-    pub fn remainder_payments(&self, limit: usize) -> Vec<Transfer> {
+    pub fn spending_rule_remainder_payments(&self, limit: usize) -> Vec<Transfer> {
         let served = self.purposes.remainders.iter().filter_map(|(id, remainder)| {
             let account = self.accounts.get(remainder.from);
             self.accounts.serves(account.id).then_some((id, account, remainder))
         });
-        let payment = |(id, account, remainder): (&TransferId, &Account, &RemainderPayment)| Transfer {
-            id: *id,
-            debit_account_id: account.id,
-            credit_account_id: remainder.to,
-            amount: remainder.amount,
-            ledger: account.ledger,
-            code: Code::new(RULE_REMAINDER_TRANSFER_CODE),
-            flags: TransferFlags::BALANCING_DEBIT,
-            ..Transfer::default()
-        };
+        let payment =
+            |(id, account, remainder): (&TransferId, &Account, &SpendingRuleRemainderPayment)| Transfer {
+                id: *id,
+                debit_account_id: account.id,
+                credit_account_id: remainder.to,
+                amount: remainder.amount,
+                ledger: account.ledger,
+                code: Code::new(RULE_REMAINDER_TRANSFER_CODE),
+                flags: TransferFlags::BALANCING_DEBIT,
+                ..Transfer::default()
+            };
         served.map(payment).take(limit).collect()
     }
 
@@ -89,7 +90,7 @@ impl Book {
                 Some(Hand::Confirmed | Hand::Passed | Hand::Sold) | None => return Some(payment),
             };
             let (user_data_64, user_data_32) = if assignment.has_state_flag(FLAG_VALUE_DATED) {
-                (VALUE_DATE_MARK, assignment.on.cast_unsigned())
+                (VALUE_DATE_USER_DATA_MARKER, assignment.on.cast_unsigned())
             } else {
                 (0, 0)
             };

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 /// The backward links of all lists of parts. See the module documentation.
 #[derive(Default)]
-pub(super) struct BackLinks {
+pub(super) struct ClaimPartBackLinks {
     /// The predecessor of each part, by part index.
     previous: Vec<u32>,
     /// The last part of each claim that has one, by claim index.
@@ -26,7 +26,7 @@ fn set_link(links: &mut Vec<u32>, index: u32, link: u32) {
     links[index] = link;
 }
 
-impl BackLinks {
+impl ClaimPartBackLinks {
     /// Returns the link to a claim's last part.
     pub(super) fn last_part_link(&self, claim: u32) -> u32 {
         self.last.get(&claim).copied().unwrap_or(0)

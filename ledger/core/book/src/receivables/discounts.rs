@@ -51,7 +51,7 @@ impl EarnedDiscounts {
     }
 
     /// Replaces the lines `before` with the lines `after`.
-    pub(crate) fn replace_lines(
+    pub(crate) fn replace_discount_accruals(
         &mut self,
         before: &DiscountsByAccrualPeriod,
         after: &DiscountsByAccrualPeriod,

@@ -160,7 +160,7 @@ impl FieldWriter {
         self.flag(assignment.is_elsewhere);
     }
 
-    pub(crate) fn write_receivable_order(&mut self, operation: &ReceivableOrder) {
+    pub(crate) fn write_receivable_operation(&mut self, operation: &ReceivableOrder) {
         self.u128(operation.receivable_id);
         match &operation.act {
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late } => {
@@ -205,7 +205,7 @@ impl FieldReader<'_> {
         })
     }
 
-    pub(crate) fn read_receivable_order(&mut self) -> Option<ReceivableOrder> {
+    pub(crate) fn read_receivable_operation(&mut self) -> Option<ReceivableOrder> {
         let receivable_id = self.u128()?;
         let action = match self.u8()? {
             kind @ (TAG_CONFIRM_CLAIM | TAG_CONFIRM_WITH_TERMS) => ReceivableAction::Confirm {

@@ -4,12 +4,12 @@
 //! parts of a claim have the same holder, guarantors and state. Every index is derived from the tables, so a
 //! checkpoint holds only the tables, and the indexes of old records (see `retirement`).
 
-use super::back_links::BackLinks;
+use super::back_links::ClaimPartBackLinks;
 use super::discounts::EarnedDiscounts;
 use super::tables::{
     Assignment, AssignmentTable, Claim, ClaimPart, ClaimPartTable, ClaimTable, FLAG_BOUGHT_BY_BANK,
     FLAG_CANCELS_DISCOUNT, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, INDEX_BY_ACCOUNT, INDEX_BY_ID,
-    LiableAssignor, LiableAssignorTable, NO_WAKE_DAY,
+    LiableAssignor, LiableAssignorTable, NO_PROCESSING_DAY,
 };
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
@@ -36,13 +36,13 @@ pub struct Receivables {
     pub(super) assignments_by_id: BTreeMap<u128, u32>,
     /// The claims that each account owes or has held a part of.
     pub(super) by_account: BTreeSet<(AccountId, u32)>,
-    /// The schedule of payments, as pairs of `wakes_on` and claim index.
-    wakes: BTreeSet<(i32, u32)>,
+    /// The schedule of payments, as pairs of `next_processing_day` and claim index.
+    day_end_schedule: BTreeSet<(i32, u32)>,
     in_flight: BTreeSet<u32>,
     guarantor_indices: BTreeMap<(AccountId, u32), u32>,
     /// The indices of each holder's parts of a claim, oldest first.
     by_holder: BTreeMap<(u32, AccountId), Vec<u32>>,
-    back_links: BackLinks,
+    back_links: ClaimPartBackLinks,
     /// The discount income that the bank's accounts earn on the parts that they bought.
     pub(crate) discounts: BTreeMap<AccountId, EarnedDiscounts>,
 }
@@ -184,13 +184,13 @@ impl Receivables {
     }
 
     fn index_claim(&mut self, index: u32) {
-        let Claim { id, debtor, wakes_on, .. } = *self.claim_at(index);
+        let Claim { id, debtor, next_processing_day, .. } = *self.claim_at(index);
         if to_usize(index) >= self.claims.indexed {
             self.by_id.insert(id, index);
             self.by_account.insert((debtor, index));
         }
-        if wakes_on != NO_WAKE_DAY {
-            self.wakes.insert((wakes_on, index));
+        if next_processing_day != NO_PROCESSING_DAY {
+            self.day_end_schedule.insert((next_processing_day, index));
         }
     }
 
@@ -231,7 +231,7 @@ impl Receivables {
     }
 
     /// Marks the payment for a part as delivered after it was considered rejected.
-    pub(crate) fn mark_delivered_late(&mut self, index: u32) {
+    pub(crate) fn clear_payment_rejected_flag(&mut self, index: u32) {
         self.assignments.get_mut(to_usize(index)).state &= !FLAG_PAYMENT_REJECTED;
     }
 
@@ -377,21 +377,21 @@ impl Receivables {
 
     /// Returns the first day at the start of which a claim is due for payment.
     pub(crate) fn earliest_claim_payment_date(&self) -> Option<Day> {
-        self.wakes.first().map(|(on, _)| day_from_number(*on))
+        self.day_end_schedule.first().map(|(on, _)| day_from_number(*on))
     }
 
     /// Returns the first claim that is due for payment by the given day.
     pub(crate) fn next_due_claim(&self, by: Day) -> Option<u32> {
-        self.wakes.first().filter(|(on, _)| *on <= by.number()).map(|(_, index)| *index)
+        self.day_end_schedule.first().filter(|(on, _)| *on <= by.number()).map(|(_, index)| *index)
     }
 
-    pub(crate) fn set_wake_day(&mut self, index: u32, on: Option<Day>) {
-        let before = self.claim_at(index).wakes_on;
-        self.wakes.remove(&(before, index));
-        let on = on.map_or(NO_WAKE_DAY, Day::number);
-        self.claims.get_mut(to_usize(index)).wakes_on = on;
-        if on != NO_WAKE_DAY {
-            self.wakes.insert((on, index));
+    pub(crate) fn schedule_processing_day(&mut self, index: u32, on: Option<Day>) {
+        let before = self.claim_at(index).next_processing_day;
+        self.day_end_schedule.remove(&(before, index));
+        let on = on.map_or(NO_PROCESSING_DAY, Day::number);
+        self.claims.get_mut(to_usize(index)).next_processing_day = on;
+        if on != NO_PROCESSING_DAY {
+            self.day_end_schedule.insert((on, index));
         }
     }
 
@@ -530,11 +530,11 @@ impl Receivables {
             && guarantors_valid
             && parts_valid
             && free <= parts
-            && self.part_lists_terminate(parts)
+            && self.part_lists_have_no_cycles(parts)
     }
 
     /// Returns whether the claims' lists together contain no more parts than exist.
-    fn part_lists_terminate(&self, parts: u32) -> bool {
+    fn part_lists_have_no_cycles(&self, parts: u32) -> bool {
         let mut remaining = to_usize(parts);
         self.claims.resident_records().map(|(index, _)| to_u32(index)).all(|index| {
             let count = self.parts_of(index).take(remaining.saturating_add(1)).count();
@@ -546,11 +546,11 @@ impl Receivables {
 
     /// Passes the complete receivables state to a callback as bytes. Equal books produce equal bytes.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.feed_digest_with_behaviour(Behaviour::FIRST, sink);
+        self.write_digest_input(Behaviour::FIRST, sink);
     }
 
     /// Like [`Receivables::feed`], in the form of a behaviour version. From version 6 on, retired pages are not read.
-    pub fn feed_digest_with_behaviour(&self, behaviour: Behaviour, sink: &mut dyn FnMut(&[u8])) {
+    pub fn write_digest_input(&self, behaviour: Behaviour, sink: &mut dyn FnMut(&[u8])) {
         if self.claims.is_empty() {
             return;
         }
@@ -581,7 +581,7 @@ mod tests {
                 id,
                 amount: 1_000,
                 outstanding: 1_000,
-                wakes_on: NO_WAKE_DAY,
+                next_processing_day: NO_PROCESSING_DAY,
                 ..Claim::default()
             });
             receivables.add_part(index, (holders[0], 0, 0), 1_000);

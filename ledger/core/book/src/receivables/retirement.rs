@@ -7,14 +7,16 @@
 #![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]
 
 use super::register::{Receivables, to_u32, to_usize};
-use super::tables::{Assignment, Claim, FLAG_PAYMENT_IN_FLIGHT, INDEX_BY_ACCOUNT, INDEX_BY_ID, NO_WAKE_DAY};
+use super::tables::{
+    Assignment, Claim, FLAG_PAYMENT_IN_FLIGHT, INDEX_BY_ACCOUNT, INDEX_BY_ID, NO_PROCESSING_DAY,
+};
 use crate::pages::{AnyTieredTable, per_page};
 use crate::quantity::AccountId;
 use crate::tables::Table;
 use fen_terms::Day;
 
 /// The number of pages whose ids are stored in one step.
-const PAGES_PER_INDEX_STEP: usize = 16;
+const PAGES_INDEXED_PER_STEP: usize = 16;
 
 impl Receivables {
     pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn AnyTieredTable); 2] {
@@ -26,7 +28,7 @@ impl Receivables {
     pub(crate) fn move_old_ids_to_stored_index(&mut self, horizon: Day) -> bool {
         let (table, first) = (&self.assignments, self.assignments.indexed);
         let is_old = |end: &usize| *end <= table.len() && table.read(end - 1).on <= horizon.number();
-        let ends = (1..=PAGES_PER_INDEX_STEP).map(|pages| first + pages * per_page::<Assignment>());
+        let ends = (1..=PAGES_INDEXED_PER_STEP).map(|pages| first + pages * per_page::<Assignment>());
         let Some(end) = ends.take_while(is_old).last() else { return false };
         let (mut assignment_ids, mut claim_ids, mut accounts) = (Vec::new(), Vec::new(), Vec::new());
         let mut confirmed = self.claims.indexed;
@@ -59,7 +61,7 @@ impl Receivables {
     pub(crate) fn retire_claims(&mut self, from: usize) -> Option<usize> {
         let page = self.claims.next_resident_page(from, self.claims.indexed)?;
         let can_retire = |_: usize, claim: &Claim| {
-            (claim.outstanding, claim.first_part, claim.wakes_on) == (0, 0, NO_WAKE_DAY)
+            (claim.outstanding, claim.first_part, claim.next_processing_day) == (0, 0, NO_PROCESSING_DAY)
                 && to_usize(claim.last_assignment) <= self.assignments.indexed
         };
         let slots = self.claims.select_cold_slots(page, &can_retire);

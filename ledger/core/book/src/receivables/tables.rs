@@ -6,8 +6,8 @@ use crate::quantity::{AccountId, LedgerCode};
 use fen_terms::named;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The value of `wakes_on` for a claim that has no payment scheduled.
-pub(crate) const NO_WAKE_DAY: i32 = i32::MAX;
+/// The value of `next_processing_day` for a claim that has no payment scheduled.
+pub(crate) const NO_PROCESSING_DAY: i32 = i32::MAX;
 
 /// The positions of the two stored indexes of claims. Assignments have only the index by id.
 pub(super) const INDEX_BY_ID: usize = 0;
@@ -58,7 +58,7 @@ pub(crate) struct Claim {
     pub(crate) due_on: i32,
     pub(crate) confirmed_on: i32,
     /// The day at the start of which the claim is due for payment.
-    pub(crate) wakes_on: i32,
+    pub(crate) next_processing_day: i32,
     /// The index, plus one, of the first part.
     pub(crate) first_part: u32,
     pub(crate) parts: u32,

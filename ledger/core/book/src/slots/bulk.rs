@@ -19,13 +19,13 @@ const PARTITION_COUNT: usize = 1_024;
 /// The number of hash bits below those that select a partition.
 const LOW_HASH_BITS: u32 = u32::BITS - PARTITION_COUNT.ilog2();
 /// The entries that are collected for a partition before they are written to it, which saves most TLB misses.
-const STAGED_ENTRIES: usize = 16;
+const PARTITION_BUFFER_ENTRIES: usize = 16;
 /// The number of entries from which a second thread arranges half of the table.
 const THREADED_ENTRIES_MIN: usize = 1 << 18;
 
 /// The treatment of an entry whose hash is already in the index.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum RepeatedHashes {
+pub(crate) enum DuplicateHashPolicy {
     /// It is inserted, because the keys are known to be unique.
     #[default]
     Insert,
@@ -43,8 +43,8 @@ pub(crate) struct LoadedIndex {
 
 impl LoadedIndex {
     /// Adds one entry.
-    pub(super) fn add(&mut self, hash: u32, slot: u32, repeated_hashes: RepeatedHashes) {
-        if repeated_hashes == RepeatedHashes::Return && self.index.candidate(hash).is_some() {
+    pub(super) fn add(&mut self, hash: u32, slot: u32, repeated_hashes: DuplicateHashPolicy) {
+        if repeated_hashes == DuplicateHashPolicy::Return && self.index.candidate(hash).is_some() {
             self.repeated.push((hash, slot));
         } else {
             self.index.insert(hash, slot);
@@ -60,7 +60,7 @@ pub(crate) struct BulkLoader {
     buckets: usize,
     /// The number of entries in each partition, including the staged ones.
     lens: Vec<usize>,
-    staged: Vec<[u64; STAGED_ENTRIES]>,
+    staged: Vec<[u64; PARTITION_BUFFER_ENTRIES]>,
     /// Entries that did not fit their partition. A large table has none, because hashes are evenly distributed.
     overflow: Vec<u64>,
 }
@@ -77,10 +77,10 @@ impl BulkLoader {
     /// Creates a loader for about `count` entries.
     pub(crate) fn with_capacity(count: usize) -> Self {
         let index = SlotIndex::with_capacity(count);
-        let buckets =
-            Some(index.entries.len() / PARTITION_COUNT).filter(|buckets| *buckets >= STAGED_ENTRIES);
+        let buckets = Some(index.entries.len() / PARTITION_COUNT)
+            .filter(|buckets| *buckets >= PARTITION_BUFFER_ENTRIES);
         let partitions = buckets.map_or(0, |_| PARTITION_COUNT);
-        let (lens, staged) = (vec![0; partitions], vec![[0; STAGED_ENTRIES]; partitions]);
+        let (lens, staged) = (vec![0; partitions], vec![[0; PARTITION_BUFFER_ENTRIES]; partitions]);
         Self { index, buckets: buckets.unwrap_or(0), lens, staged, overflow: Vec::new() }
     }
 
@@ -99,18 +99,18 @@ impl BulkLoader {
             return self.overflow.push(entry);
         };
         let staged = &mut self.staged[partition];
-        staged[*len % STAGED_ENTRIES] = entry;
+        staged[*len % PARTITION_BUFFER_ENTRIES] = entry;
         *len += 1;
-        if len.is_multiple_of(STAGED_ENTRIES) {
+        if len.is_multiple_of(PARTITION_BUFFER_ENTRIES) {
             let end = partition * self.buckets + *len;
-            self.index.entries[end - STAGED_ENTRIES..end].copy_from_slice(staged);
+            self.index.entries[end - PARTITION_BUFFER_ENTRIES..end].copy_from_slice(staged);
         }
     }
 
-    /// Returns the index, in which slots with the same hash keep their order. With `RepeatedHashes::Return`, the
+    /// Returns the index, in which slots with the same hash keep their order. With `DuplicateHashPolicy::Return`, the
     /// index is shrunk if it got far fewer entries than expected.
-    pub(crate) fn finish(mut self, repeated_hashes: RepeatedHashes) -> LoadedIndex {
-        let UnplacedEntries { repeated, spilled } = self.arrange_table(repeated_hashes);
+    pub(crate) fn finish(mut self, repeated_hashes: DuplicateHashPolicy) -> LoadedIndex {
+        let UnplacedEntries { repeated, spilled } = self.build_hash_table(repeated_hashes);
         self.index.len = self.lens.iter().sum::<usize>() - repeated.len() - spilled.len();
         let repeated = repeated.into_iter().map(|entry| (entry_hash(entry), entry_slot(entry))).collect();
         let mut loaded = LoadedIndex { index: self.index, repeated };
@@ -118,20 +118,20 @@ impl BulkLoader {
             loaded.add(entry_hash(entry), entry_slot(entry), repeated_hashes);
         }
         let bits = SlotIndex::bits_for(loaded.index.len + loaded.repeated.len());
-        if repeated_hashes == RepeatedHashes::Return && bits < loaded.index.bits {
+        if repeated_hashes == DuplicateHashPolicy::Return && bits < loaded.index.bits {
             loaded.index.extract_matching(&|_| false);
         }
         loaded
     }
 
-    fn arrange_table(&mut self, repeated_hashes: RepeatedHashes) -> UnplacedEntries {
+    fn build_hash_table(&mut self, repeated_hashes: DuplicateHashPolicy) -> UnplacedEntries {
         if self.buckets == 0 {
             return UnplacedEntries::default();
         }
         let (buckets, shift) = (self.buckets, u32::BITS - self.index.bits);
         let partitions = self.index.entries.chunks_exact_mut(buckets).zip(&self.lens);
         for ((partition, len), staged) in partitions.zip(&self.staged) {
-            let count = len % STAGED_ENTRIES;
+            let count = len % PARTITION_BUFFER_ENTRIES;
             partition[len - count..*len].copy_from_slice(&staged[..count]);
         }
         let arrange =
@@ -157,7 +157,7 @@ fn arrange_partitions(
     table: &mut [u64],
     lens: &[usize],
     shift: u32,
-    repeated_hashes: RepeatedHashes,
+    repeated_hashes: DuplicateHashPolicy,
 ) -> UnplacedEntries {
     let buckets = table.len() / lens.len();
     let home = |entry: u64| usize::try_from(entry_hash(entry) >> shift).unwrap_or(0) & (buckets - 1);
@@ -167,7 +167,7 @@ fn arrange_partitions(
         entries.clear();
         entries.extend_from_slice(&partition[..*len]);
         partition[..*len].fill(0);
-        if repeated_hashes == RepeatedHashes::Return {
+        if repeated_hashes == DuplicateHashPolicy::Return {
             move_repeated_hashes(&mut entries, &mut seen, &mut unplaced.repeated);
         }
         positions.fill(0);
@@ -226,7 +226,7 @@ mod tests {
     }
 
     /// Loads the hashes, with their positions as slots, into a table for `capacity` entries.
-    fn load(hashes: &[u32], capacity: usize, repeated_hashes: RepeatedHashes) -> LoadedIndex {
+    fn load(hashes: &[u32], capacity: usize, repeated_hashes: DuplicateHashPolicy) -> LoadedIndex {
         let mut loader = BulkLoader::with_capacity(capacity);
         (0..).zip(hashes).for_each(|(slot, hash)| loader.push(*hash, slot));
         loader.finish(repeated_hashes)
@@ -242,7 +242,7 @@ mod tests {
 
         #[test]
         fn every_entry_is_found_and_can_be_removed(hashes in hashes(), spare in 0..60_000_usize) {
-            let LoadedIndex { mut index, repeated } = load(&hashes, hashes.len() + spare, RepeatedHashes::Insert);
+            let LoadedIndex { mut index, repeated } = load(&hashes, hashes.len() + spare, DuplicateHashPolicy::Insert);
             prop_assert_eq!((index.len(), repeated.len()), (hashes.len(), 0));
             for (slot, hash) in (0..).zip(&hashes) {
                 let remaining = (0..).zip(&hashes).filter(|(other, same)| *same == hash && *other >= slot);
@@ -254,7 +254,7 @@ mod tests {
 
         #[test]
         fn only_the_first_slot_of_a_hash_is_indexed_on_request(hashes in hashes(), capacity in 0..60_000_usize) {
-            let LoadedIndex { index, repeated } = load(&hashes, capacity, RepeatedHashes::Return);
+            let LoadedIndex { index, repeated } = load(&hashes, capacity, DuplicateHashPolicy::Return);
             prop_assert_eq!(index.len() + repeated.len(), hashes.len());
             prop_assert!(index.bits <= SlotIndex::bits_for(hashes.len()) + 1);
             for hash in &hashes {

@@ -4,14 +4,14 @@
 //! range whose checksums differ are replaced. **The result therefore has the required entries whatever the stored
 //! index contained**, and a stale index, or one from another ledger, only takes longer to update.
 
-use super::bulk::{BulkLoader, LoadedIndex, RepeatedHashes};
+use super::bulk::{BulkLoader, DuplicateHashPolicy, LoadedIndex};
 use super::{SlotIndex, entry_hash, entry_slot, folded_multiply, pack_entry};
 use std::borrow::Cow;
 
 /// The base-2 logarithm of the number of slots that share a checksum.
-const RANGE_BITS: u32 = 12;
+const CHECKSUM_RANGE_BITS: u32 = 12;
 /// The index is built again if more than one in this many entries must be removed or inserted.
-const REBUILD_DIVISOR: usize = 16;
+const REBUILD_THRESHOLD_DIVISOR: usize = 16;
 
 /// An id index in the form in which it is stored.
 pub struct StoredIndex<'a> {
@@ -41,8 +41,8 @@ impl LoadedIndex {
     }
 }
 
-fn range_of(slot: u32) -> usize {
-    usize::try_from(slot >> RANGE_BITS).unwrap_or(0)
+fn checksum_range_of(slot: u32) -> usize {
+    usize::try_from(slot >> CHECKSUM_RANGE_BITS).unwrap_or(0)
 }
 
 /// Returns an entry's contribution to the checksum of its range, which is zero for an empty bucket.
@@ -70,10 +70,11 @@ impl IndexReconciler {
     pub(crate) fn from_stored(stored: StoredIndex<'_>) -> Option<Self> {
         let entries = stored.buckets.into_owned();
         let bits = Some(entries.len()).filter(|len| len.is_power_of_two())?.ilog2();
-        let (mut unconfirmed, mut len) = (vec![0_u64; range_of(u32::MAX).saturating_add(1)], 0_usize);
+        let (mut unconfirmed, mut len) =
+            (vec![0_u64; checksum_range_of(u32::MAX).saturating_add(1)], 0_usize);
         // Empty buckets add zero to the last range, which saves an unpredictable branch.
         for entry in entries.iter().chain(&stored.repeated) {
-            let checksum = &mut unconfirmed[range_of(entry_slot(*entry))];
+            let checksum = &mut unconfirmed[checksum_range_of(entry_slot(*entry))];
             *checksum = checksum.wrapping_add(checksum_of(*entry));
             len = len.wrapping_add(usize::from(*entry != 0));
         }
@@ -88,10 +89,12 @@ impl IndexReconciler {
 
     /// Adds required entries. The entries of a range must be consecutive.
     pub(crate) fn extend(&mut self, entries: &[(u32, u32)]) {
-        for entries in entries.chunk_by(|(_, one), (_, other)| range_of(*one) == range_of(*other)) {
-            let range = range_of(entries[0].1);
+        for entries in
+            entries.chunk_by(|(_, one), (_, other)| checksum_range_of(*one) == checksum_range_of(*other))
+        {
+            let range = checksum_range_of(entries[0].1);
             if range != self.range {
-                self.end_range();
+                self.finish_checksum_range();
                 self.range = range;
             }
             let checksums = entries.iter().map(|(hash, slot)| checksum_of(pack_entry(*hash, *slot)));
@@ -100,7 +103,7 @@ impl IndexReconciler {
         }
     }
 
-    fn end_range(&mut self) {
+    fn finish_checksum_range(&mut self) {
         if self.unconfirmed[self.range] == std::mem::take(&mut self.checksum) {
             self.unconfirmed[self.range] = 0;
             self.missing.truncate(self.range_start);
@@ -109,16 +112,16 @@ impl IndexReconciler {
     }
 
     /// Returns an index of exactly the required entries.
-    pub(crate) fn finish(mut self, repeated_hashes: RepeatedHashes) -> LoadedIndex {
-        self.end_range();
+    pub(crate) fn finish(mut self, repeated_hashes: DuplicateHashPolicy) -> LoadedIndex {
+        self.finish_checksum_range();
         let Self { stored: LoadedIndex { mut index, mut repeated }, unconfirmed, mut missing, .. } = self;
-        let is_stale = |(_, slot): &(u32, u32)| unconfirmed[range_of(*slot)] != 0;
+        let is_stale = |(_, slot): &(u32, u32)| unconfirmed[checksum_range_of(*slot)] != 0;
         let has_stale = unconfirmed.iter().any(|checksum| *checksum != 0);
         let stale: Vec<_> =
             if has_stale { index.hashes_and_slots().filter(is_stale).collect() } else { Vec::new() };
         repeated.retain(|entry| !is_stale(entry));
         missing.append(&mut repeated);
-        if stale.len().saturating_add(missing.len()) > index.len / REBUILD_DIVISOR {
+        if stale.len().saturating_add(missing.len()) > index.len / REBUILD_THRESHOLD_DIVISOR {
             let count = index.len.saturating_sub(stale.len()).saturating_add(missing.len());
             let mut loader = BulkLoader::with_capacity(count);
             loader.extend(index.hashes_and_slots().filter(|entry| !is_stale(entry)).chain(missing));
@@ -159,12 +162,12 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(64))]
 
         #[test]
-        fn result_has_the_required_entries_whatever_was_stored(
+        fn reconciled_index_is_correct_for_any_stored_index(
             before in changes(),
             after in changes(),
             mode in prop_oneof![Just(false), Just(true)],
         ) {
-            let mode = if mode { RepeatedHashes::Return } else { RepeatedHashes::Insert };
+            let mode = if mode { DuplicateHashPolicy::Return } else { DuplicateHashPolicy::Insert };
             let (stored, required) = (entries(&before), entries(&after));
             let mut loader = BulkLoader::with_capacity(stored.len());
             loader.extend(stored);
@@ -178,7 +181,7 @@ mod tests {
                 prop_assert_ne!(is_indexed, repeated.contains(&(*hash, *slot)));
             }
             let hashes: BTreeSet<u32> = required.iter().map(|(hash, _)| *hash).collect();
-            prop_assert_eq!(index.len(), if mode == RepeatedHashes::Return { hashes.len() } else { required.len() });
+            prop_assert_eq!(index.len(), if mode == DuplicateHashPolicy::Return { hashes.len() } else { required.len() });
         }
     }
 
@@ -187,15 +190,15 @@ mod tests {
         let required = entries(&[]);
         let mut loader = BulkLoader::with_capacity(required.len());
         loader.extend(required.iter().copied());
-        let stored = loader.finish(RepeatedHashes::Insert).into_stored();
+        let stored = loader.finish(DuplicateHashPolicy::Insert).into_stored();
         let address = stored.buckets.as_ptr();
         let mut reconciler = IndexReconciler::from_stored(stored).unwrap();
         reconciler.extend(&required);
-        assert_eq!(reconciler.finish(RepeatedHashes::Insert).index.entries.as_ptr(), address);
+        assert_eq!(reconciler.finish(DuplicateHashPolicy::Insert).index.entries.as_ptr(), address);
     }
 
     #[test]
-    fn impossible_tables_are_rejected() {
+    fn malformed_stored_indexes_are_rejected() {
         for buckets in [vec![], vec![0; 8], vec![0; 24], vec![1; 16]] {
             assert!(
                 IndexReconciler::from_stored(StoredIndex { buckets: buckets.into(), repeated: Vec::new() })

@@ -282,7 +282,7 @@ impl Harness {
         let mut indexes = vec![0; length];
         loop {
             let actions: Vec<SequenceStep> = indexes.iter().map(|position| alphabet[*position]).collect();
-            let guard = SequenceGuard(&actions);
+            let guard = PrintSequenceOnPanic(&actions);
             self.run(&actions);
             drop(guard);
             let Some(next) = indexes.iter().rposition(|position| position + 1 < alphabet.len()) else {
@@ -295,9 +295,9 @@ impl Harness {
 }
 
 /// Prints the current sequence if the test panics.
-struct SequenceGuard<'a>(&'a [SequenceStep]);
+struct PrintSequenceOnPanic<'a>(&'a [SequenceStep]);
 
-impl Drop for SequenceGuard<'_> {
+impl Drop for PrintSequenceOnPanic<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("failing sequence: {:?}", self.0);

@@ -101,7 +101,7 @@ impl BookAndModel {
     pub(crate) fn checkpoint(&mut self, pages_max: usize) {
         if !self.disk.is_writing() {
             while self.book.tail().full_chunks().next().is_some() {
-                self.seal_oldest();
+                self.seal_oldest_chunk();
             }
         }
         self.disk.advance_checkpoint(&mut self.book, pages_max);
@@ -204,7 +204,7 @@ impl BookAndModel {
     }
 
     /// Moves the oldest full chunk, if any, to storage and evicts it from the book.
-    pub(crate) fn seal_oldest(&mut self) {
+    pub(crate) fn seal_oldest_chunk(&mut self) {
         let oldest = self.book.tail().full_chunks().next().cloned();
         if let Some(chunk) = oldest {
             self.book.forget_chunk(chunk.number);

@@ -10,7 +10,7 @@ use fen_book::{Command, LedgerCode};
 const PRODUCT: u128 = 7;
 
 /// The generated value that stands for [`BANK_RESERVED_ID`].
-pub(crate) const BANK_SENTINEL: u64 = u64::MAX - 1;
+pub(crate) const BANK_RESERVED_ID_PLACEHOLDER: u64 = u64::MAX - 1;
 
 /// As an account id, the product's principal control account; as a transfer id, one reserved for the bank.
 pub(crate) const BANK_RESERVED_ID: u128 = (u64::MAX as u128) << 64 | PRODUCT << 8;
@@ -20,7 +20,7 @@ pub(crate) const BANK_RESERVED_ID: u128 = (u64::MAX as u128) << 64 | PRODUCT << 
 pub(crate) fn widen_id(generated: u64) -> u128 {
     match generated {
         u64::MAX => u128::MAX,
-        BANK_SENTINEL => BANK_RESERVED_ID,
+        BANK_RESERVED_ID_PLACEHOLDER => BANK_RESERVED_ID,
         _ => generated.into(),
     }
 }

@@ -2,7 +2,7 @@
 //! boundaries, and imports at and around used timestamps.
 
 use super::pair::BookAndModel;
-use super::products::{BANK_RESERVED_ID, BANK_SENTINEL, widen_id};
+use super::products::{BANK_RESERVED_ID, BANK_RESERVED_ID_PLACEHOLDER, widen_id};
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, Code,
     Command, CreateTransferStatus, LedgerCode, LimitChange, Outcome, QueryFilter, Reply, TimeoutSeconds,
@@ -185,9 +185,9 @@ impl Scenario {
             return self.rng.choose(&[
                 0,
                 ACCOUNT_COUNT + 1,
-                BANK_SENTINEL,
-                BANK_SENTINEL,
-                BANK_SENTINEL,
+                BANK_RESERVED_ID_PLACEHOLDER,
+                BANK_RESERVED_ID_PLACEHOLDER,
+                BANK_RESERVED_ID_PLACEHOLDER,
                 u64::MAX,
             ]);
         }
@@ -201,7 +201,7 @@ impl Scenario {
             return self.first_id.saturating_sub(6) + self.rng.below(9);
         }
         if self.rng.once_in(200) {
-            return self.rng.choose(&[0, BANK_SENTINEL, u64::MAX]);
+            return self.rng.choose(&[0, BANK_RESERVED_ID_PLACEHOLDER, u64::MAX]);
         }
         self.first_id += 1;
         self.first_id
@@ -421,7 +421,7 @@ impl Scenario {
         if imported {
             flags = flags.with(TransferFlags::IMPORTED);
         }
-        self.with_fields(flags, imported)
+        self.random_transfer_with_flags(flags, imported)
     }
 
     /// Returns flags for a reservation that occasionally closes an account. Frequent closing would block
@@ -432,7 +432,7 @@ impl Scenario {
         if closes { TransferFlags::PENDING.with(side) } else { TransferFlags::PENDING }
     }
 
-    fn with_fields(&mut self, flags: TransferFlags, imported: bool) -> Transfer {
+    fn random_transfer_with_flags(&mut self, flags: TransferFlags, imported: bool) -> Transfer {
         let ends =
             flags.intersects(TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER));
         let absent = ends && !self.rng.once_in(8);
@@ -564,9 +564,9 @@ impl Scenario {
 }
 
 /// Prints the current seed if the test panics.
-pub(crate) struct SeedGuard(pub(crate) u64);
+pub(crate) struct PrintSeedOnPanic(pub(crate) u64);
 
-impl Drop for SeedGuard {
+impl Drop for PrintSeedOnPanic {
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("failing seed: {} (rerun it with FEN_SEED={})", self.0, self.0);
@@ -592,7 +592,7 @@ fn random_commands_match_the_model() {
     let mut statuses: BTreeMap<CreateTransferStatus, u64> = BTreeMap::new();
     let mut multi_member_chain_ends = 0;
     for seed in seeds {
-        let _guard = SeedGuard(seed);
+        let _guard = PrintSeedOnPanic(seed);
         let mut scenario = Scenario::new(seed);
         for _ in 0..60 {
             scenario.step();
@@ -611,7 +611,7 @@ fn random_commands_match_the_model() {
             !statuses.contains_key(status)
                 && !CreateTransferStatus::MULTI_SHARD_REJECTIONS.contains(status)
                 // The model has no spending rules; `purpose.rs` tests each of their rejections.
-                && !CreateTransferStatus::RULE_REJECTIONS.contains(status)
+                && !CreateTransferStatus::RESTRICTION_REJECTIONS.contains(status)
         });
         assert!(multi_member_chain_ends > 0);
         assert_eq!(missing.collect::<Vec<_>>(), Vec::<&CreateTransferStatus>::new());

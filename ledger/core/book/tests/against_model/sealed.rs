@@ -1,6 +1,6 @@
 //! Random commands while the journal's chunks fill up, are evicted and are prefetched.
 
-use super::random::{Scenario, SeedGuard, seeds};
+use super::random::{PrintSeedOnPanic, Scenario, seeds};
 use fen_book::{
     AccountId, CHUNK_RECORDS, Code, Command, CreateTransferStatus, EVENTS_MAX, LedgerCode, Outcome, Reply,
     Timestamp, Transfer, TransferId,
@@ -8,7 +8,7 @@ use fen_book::{
 
 /// An account that never exists. A transfer from it burns an id, which adds a record to the journal.
 const MISSING_ACCOUNT: AccountId = AccountId::new(1 << 90);
-const FILLER_IDS: u128 = 1 << 100;
+const FILLER_ID_BASE: u128 = 1 << 100;
 
 /// Fills the open chunk until `free_records` records remain free, using ids that the model does not need to
 /// know.
@@ -21,7 +21,7 @@ fn fill_open_chunk(scenario: &mut Scenario, free_records: usize) {
         missing -= count;
         let next = u128::from(pair.book.tail().next_number().get());
         let filler = |index: usize| Transfer {
-            id: TransferId::new(FILLER_IDS + next + index as u128),
+            id: TransferId::new(FILLER_ID_BASE + next + index as u128),
             debit_account_id: MISSING_ACCOUNT,
             credit_account_id: AccountId::new(1),
             ledger: LedgerCode::new(156),
@@ -46,7 +46,7 @@ fn fill_open_chunk(scenario: &mut Scenario, free_records: usize) {
 fn evicting_chunks_changes_no_reply() {
     let mut sealed = 0;
     for seed in seeds(3) {
-        let _guard = SeedGuard(seed);
+        let _guard = PrintSeedOnPanic(seed);
         let mut scenario = Scenario::new(seed);
         for _ in 0..4 {
             let free_records = 40 + usize::try_from(scenario.rng.below(20)).unwrap();
@@ -55,12 +55,12 @@ fn evicting_chunks_changes_no_reply() {
                 scenario.step();
                 scenario.checkpoint_or_crash(50);
                 if scenario.rng.once_in(30) {
-                    scenario.pair.seal_oldest();
+                    scenario.pair.seal_oldest_chunk();
                 }
             }
             scenario.compare_queries();
             if scenario.rng.once_in(2) {
-                scenario.pair.seal_oldest();
+                scenario.pair.seal_oldest_chunk();
             }
         }
         sealed += scenario.pair.sealed.chunks.len();

@@ -20,7 +20,7 @@ use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::{Amortisation, Day, DayCount, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 use model::{ModelEvent, ModelEventKind, ModelTerms, RepaymentMethod};
 use proptest::prelude::*;
-use world::{ANNA, CNY, LoanTestWorld, MICROLOAN};
+use world::{ANNA, CNY, LoanFixture, MICROLOAN};
 
 /// Returns the number of cases to run: `PROPTEST_CASES`, or a small default.
 fn proptest_case_count() -> u32 {
@@ -121,7 +121,7 @@ fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
 
 /// A test world with its loan and the loan's event history.
 struct Scenario {
-    world: LoanTestWorld,
+    world: LoanFixture,
     model_terms: ModelTerms,
     events: Vec<ModelEvent>,
     /// Ids of the accepted events, in order.
@@ -131,7 +131,7 @@ struct Scenario {
 
 impl Scenario {
     fn new(model_terms: ModelTerms, funders: Vec<Funder>) -> Self {
-        let mut world = LoanTestWorld::new(&product(&model_terms, funders));
+        let mut world = LoanFixture::new(&product(&model_terms, funders));
         world.fund_anna(1_000_000_000_000);
         let opening = Opening {
             product_id: MICROLOAN,

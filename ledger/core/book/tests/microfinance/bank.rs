@@ -29,7 +29,7 @@ pub(super) fn day(offset: i64) -> Day {
 }
 
 /// Square's example: 10,000.00 with a fee of 1,400.00, 13 % of sales, and one eighteenth every 60 days.
-pub(super) fn square_example_terms() -> TakingsTerms {
+pub(super) fn square_loans_example_terms() -> TakingsTerms {
     let terms = TakingsTerms {
         amount: Amount::new(1_000_000),
         fee: Amount::new(140_000),
@@ -41,7 +41,7 @@ pub(super) fn square_example_terms() -> TakingsTerms {
         year_days: 365,
         sale_code: 0,
     };
-    terms.with_minimum_divisor(18)
+    terms.with_minimum_payment_divisor(18)
 }
 
 /// Returns a product that provisions 1, 5, 25, 50 and 100 % by class.

@@ -29,23 +29,23 @@ fn fee_earned(loan: &TakingsLoanSummary) -> Money {
 /// Checks all loans after a step, given the loans before it.
 pub(super) fn check_step(bank: &Bank, before: &[TakingsLoanSummary], step: StepKind) {
     let after: Vec<TakingsLoanSummary> = bank.book.takings_loans().collect();
-    views_agree_with_ledger(bank, &after);
+    check_views_agree_with_ledger(bank, &after);
     for loan in &after {
         fee_is_charged_once(loan);
         match before.iter().find(|earlier| earlier.id == loan.id) {
             Some(earlier) => {
                 assert_eq!((loan.amount, fee(loan)), (earlier.amount, fee(earlier)), "L3: {loan:?}");
-                past_is_fixed(earlier, loan, step);
-                no_income_without_cause(earlier, loan);
-                only_repayment_cures(earlier, loan);
-                write_off_takes_what_is_owed(bank, earlier, loan);
+                check_only_reversals_undo_repayments(earlier, loan, step);
+                check_income_is_backed_by_repayments(earlier, loan);
+                check_only_repayment_cures_arrears(earlier, loan);
+                check_write_off_equals_amount_owed(bank, earlier, loan);
             }
-            None => new_loan_is_allowed(bank, before, loan),
+            None => check_new_loan_was_eligible(bank, before, loan),
         }
     }
 }
 
-fn views_agree_with_ledger(bank: &Bank, loans: &[TakingsLoanSummary]) {
+fn check_views_agree_with_ledger(bank: &Bank, loans: &[TakingsLoanSummary]) {
     let sum = |amount: fn(&TakingsLoanSummary) -> Money| loans.iter().map(amount).sum::<Money>().get();
     let shown = [
         sum(|loan| loan.principal),
@@ -59,7 +59,11 @@ fn views_agree_with_ledger(bank: &Bank, loans: &[TakingsLoanSummary]) {
 
 /// Checks that only a reversal undoes a repayment, so that a settled loan stays settled, and that only the passage
 /// of time creates arrears.
-fn past_is_fixed(before: &TakingsLoanSummary, after: &TakingsLoanSummary, step: StepKind) {
+fn check_only_reversals_undo_repayments(
+    before: &TakingsLoanSummary,
+    after: &TakingsLoanSummary,
+    step: StepKind,
+) {
     if step != StepKind::Reversal {
         assert!(after.owed <= before.owed, "L1: {before:?} became {after:?}");
         assert!(fee_earned(after) >= fee_earned(before), "L2: {before:?} became {after:?}");
@@ -76,12 +80,12 @@ fn fee_is_charged_once(loan: &TakingsLoanSummary) {
     }
 }
 
-fn no_income_without_cause(before: &TakingsLoanSummary, after: &TakingsLoanSummary) {
+fn check_income_is_backed_by_repayments(before: &TakingsLoanSummary, after: &TakingsLoanSummary) {
     let paid = if before.lost_principal.is_some() { Money::ZERO } else { after.repaid - before.repaid };
     assert!(fee_earned(after) - fee_earned(before) <= paid.or_zero(), "L4: {before:?} became {after:?}");
 }
 
-fn only_repayment_cures(before: &TakingsLoanSummary, after: &TakingsLoanSummary) {
+fn check_only_repayment_cures_arrears(before: &TakingsLoanSummary, after: &TakingsLoanSummary) {
     if after.repaid <= before.repaid {
         assert!(
             after.class >= before.class && after.stage >= before.stage,
@@ -90,7 +94,7 @@ fn only_repayment_cures(before: &TakingsLoanSummary, after: &TakingsLoanSummary)
     }
 }
 
-fn new_loan_is_allowed(bank: &Bank, before: &[TakingsLoanSummary], loan: &TakingsLoanSummary) {
+fn check_new_loan_was_eligible(bank: &Bank, before: &[TakingsLoanSummary], loan: &TakingsLoanSummary) {
     let is_refinanced =
         |earlier: &TakingsLoanSummary| earlier.account_id == loan.account_id && earlier.owed.is_positive();
     assert!(!before.iter().any(is_refinanced), "L5: {loan:?}");
@@ -98,7 +102,7 @@ fn new_loan_is_allowed(bank: &Bank, before: &[TakingsLoanSummary], loan: &Taking
     assert!(!band.is_below(loan.amount) && !band.is_above(loan.amount), "L6: {loan:?}");
 }
 
-fn write_off_takes_what_is_owed(bank: &Bank, before: &TakingsLoanSummary, after: &TakingsLoanSummary) {
+fn check_write_off_equals_amount_owed(bank: &Bank, before: &TakingsLoanSummary, after: &TakingsLoanSummary) {
     if before.lost_principal.is_some() || after.lost_principal.is_none() {
         return;
     }

@@ -59,7 +59,7 @@ impl ModelLoan {
     }
 
     /// Returns whether the fee earned is within rounding of the exact schedule.
-    pub(super) fn has_earned(&self, earned: i128) -> bool {
+    pub(super) fn matches_fee_earned(&self, earned: i128) -> bool {
         let repaid = self.repaid() as f64;
         let rows = self.schedule.windows(2).find(|rows| repaid <= rows[1].0).unwrap();
         let exact = rows[0].1 + (rows[1].1 - rows[0].1) * (repaid - rows[0].0) / (rows[1].0 - rows[0].0);

@@ -1,6 +1,6 @@
 //! The figures that Square and Apache Fineract publish for their working-capital loans.
 
-use super::bank::{Bank, CASH, day, percent, product, square_example_terms};
+use super::bank::{Bank, CASH, day, percent, product, square_loans_example_terms};
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
@@ -10,9 +10,9 @@ const VENDOR: u128 = 2;
 const LOAN: u128 = 100;
 
 #[test]
-fn square_minimum_and_sale_with_card_fee() {
+fn minimum_payment_and_card_sale_match_square_loans_example() {
     let mut bank = Bank::new(product(), [VENDOR]);
-    assert_eq!(bank.disburse(VENDOR, LOAN, square_example_terms()), "created");
+    assert_eq!(bank.disburse(VENDOR, LOAN, square_loans_example_terms()), "created");
     assert_eq!(bank.loan(LOAN).owed, Money::new(1_140_000));
     assert_eq!(bank.loan(LOAN).next_due, Some((day(60), Money::new(63_333))));
     bank.pay(VENDOR, CASH, 1_000_000);
@@ -31,7 +31,7 @@ fn fineract_example_terms(year_days: u16) -> TakingsTerms {
         yearly_takings: Amount::new(10_000_000),
         year_days,
         minimum: Amount::ZERO,
-        ..square_example_terms()
+        ..square_loans_example_terms()
     }
 }
 
@@ -72,7 +72,7 @@ fn fineract_schedules_for_360_and_365_days() {
 /// to two days: 1.00106781^182.5 - 1 = 21.50 %. Halfway, the projection pays the rest daily, for which a
 /// floating-point internal rate of return gives 21.53 %.
 #[test]
-fn annual_cost_follows_the_actual_pace() {
+fn annual_cost_reflects_the_actual_repayment_rate() {
     for (days_per_payment, halfway, at_end) in [(1, 4_763_u64, 4_763), (2, 2_153, 2_150)] {
         let mut bank = Bank::new(product(), [VENDOR]);
         assert_eq!(bank.disburse(VENDOR, LOAN, fineract_example_terms(360)), "created");

@@ -2,7 +2,7 @@
 //! vendors with good and bad months.
 //! `FEN_VENDORS=1000` runs the year at full size, and `FEN_TAKINGS_SEEDS` sets the number of sequences.
 
-use super::bank::{Bank, CASH, PRODUCT, day, percent, product, reversal, square_example_terms};
+use super::bank::{Bank, CASH, PRODUCT, day, percent, product, reversal, square_loans_example_terms};
 use super::invariants::{StepKind, check_step};
 use super::model::ModelLoan;
 use fen_book::loan::control::Role;
@@ -77,9 +77,9 @@ impl VendorSimulation {
             final_on: day(self.bank.today + 40 + i64::try_from(self.below(200)).unwrap()),
             period_days: [7, 30, 60][self.pick(3)],
             yearly_takings: Amount::new((8_000_003 + 400 * self.below(9_000)).unsigned_abs()),
-            ..square_example_terms()
+            ..square_loans_example_terms()
         };
-        let terms = terms.with_minimum_divisor([0, 6, 18][self.pick(3)]);
+        let terms = terms.with_minimum_payment_divisor([0, 6, 18][self.pick(3)]);
         let (loan_id, vendor) = (self.bank.next_id(), &mut self.vendors[index]);
         let is_owed = vendor.loans.iter().any(|loan| loan.owed() > 0);
         let expected = if is_owed {
@@ -193,14 +193,14 @@ impl VendorSimulation {
     }
 
     /// Runs a step and checks the invariants.
-    fn run_checked(&mut self, kind: StepKind, step: impl FnOnce(&mut Self)) {
+    fn run_and_check_invariants(&mut self, kind: StepKind, step: impl FnOnce(&mut Self)) {
         let before: Vec<_> = self.bank.book.takings_loans().collect();
         step(self);
         check_step(&self.bank, &before, kind);
     }
 
     /// Checks that exactly the amount owed on each written-off loan can be recovered (L7).
-    fn recover_everything(&mut self) {
+    fn recover_all_written_off_loans(&mut self) {
         let written_off = self.bank.book.takings_loans().filter(|loan| loan.lost_principal.is_some());
         for loan_id in written_off.map(|loan| loan.id).collect::<Vec<_>>() {
             let loan = self.bank.loan(loan_id);
@@ -245,7 +245,10 @@ impl VendorSimulation {
             if !model.is_written_off {
                 let (overdue, days) = model.arrears(self.bank.today);
                 assert_eq!((loan.overdue.get(), i64::from(loan.days_past_due)), (overdue, days), "{loan:?}");
-                assert!(model.has_earned((loan.principal + loan.repaid - loan.amount).get()), "{loan:?}");
+                assert!(
+                    model.matches_fee_earned((loan.principal + loan.repaid - loan.amount).get()),
+                    "{loan:?}"
+                );
             }
         }
         let roles = [Role::Principal, Role::InterestIncome, Role::WrittenOff, Role::Recovery];
@@ -265,7 +268,7 @@ fn random_sequences_match_the_model() {
                 47..=62 => StepKind::DayEnd,
                 _ => StepKind::Other,
             };
-            market.run_checked(kind, |market| match choice {
+            market.run_and_check_invariants(kind, |market| match choice {
                 0..=7 => market.repay_call_or_write_off(index, choice),
                 8..=19 => market.lend(index),
                 20..=34 => market.reverse(index),
@@ -282,7 +285,7 @@ fn random_sequences_match_the_model() {
             });
             market.check();
         }
-        market.run_checked(StepKind::Other, VendorSimulation::recover_everything);
+        market.run_and_check_invariants(StepKind::Other, VendorSimulation::recover_all_written_off_loans);
         market.bank.check_timestamps();
     }
 }
@@ -311,7 +314,7 @@ fn year_of_vendors_with_good_and_bad_months_breaks_no_invariant() {
                 _ => {}
             }
         }
-        market.run_checked(StepKind::DayEnd, |market| market.close_days(1));
+        market.run_and_check_invariants(StepKind::DayEnd, |market| market.close_days(1));
         if today % 7 == 0 {
             market.check();
         }

@@ -1,6 +1,6 @@
 //! Security whose parties are in different books. A single book with all of them is the oracle.
 
-use super::bank::{Bank, CASH, product, square_example_terms};
+use super::bank::{Bank, CASH, product, square_loans_example_terms};
 use super::security::{disburse_ordinary, loan_event, set_cover_policy_action};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::home::{Home, SLOTS, Side, Slots, home};
@@ -36,7 +36,7 @@ impl ShardedTestBooks {
         }
         assert_eq!(disburse_ordinary(books.bank_of_account(ANNA), ANNA, LOAN), "created");
         assert_eq!(
-            books.bank_of_account(DORA).disburse(DORA, TAKINGS_LOAN_ID, square_example_terms()),
+            books.bank_of_account(DORA).disburse(DORA, TAKINGS_LOAN_ID, square_loans_example_terms()),
             "created"
         );
         for (borrower, guarantor) in [(ANNA, BO), (DORA, CHEN)] {
@@ -188,7 +188,7 @@ fn operation(id: u128, choice: u128, amount: u128) -> (u128, Action) {
 }
 
 #[test]
-fn two_books_agree_with_one_although_messages_are_repeated() {
+fn two_shards_match_a_single_book_despite_duplicate_messages() {
     for seed in 1..=6_u64 {
         let mut state = seed;
         let mut random = |bound: usize| {

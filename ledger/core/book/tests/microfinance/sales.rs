@@ -1,6 +1,6 @@
 //! Sales in every form, their reversal, and the rejection of invalid loans.
 
-use super::bank::{Bank, CASH, LEDGER, PRODUCT, day, product, reversal, square_example_terms};
+use super::bank::{Bank, CASH, LEDGER, PRODUCT, day, product, reversal, square_loans_example_terms};
 use fen_book::clearing::{arriving, clearing_account, decided, sent};
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
@@ -29,8 +29,8 @@ fn repaid_and_balance(bank: &Bank) -> (i128, i128) {
 }
 
 #[test]
-fn chain_cannot_spend_the_share_of_its_own_sale() {
-    let mut bank = bank_with_loan(square_example_terms());
+fn linked_chain_cannot_spend_the_repayment_share_of_its_own_sale() {
+    let mut bank = bank_with_loan(square_loans_example_terms());
     for (payout, statuses) in [(8_701, ["linked_event_failed", "exceeds_credits"]), (8_700, ["created"; 2])] {
         let mut chain = [bank.transfer(CASH, VENDOR, 10_000), bank.transfer(VENDOR, CASH, payout)];
         chain[0].flags = TransferFlags::LINKED;
@@ -41,7 +41,7 @@ fn chain_cannot_spend_the_share_of_its_own_sale() {
 
 #[test]
 fn reserved_chain_repays_when_it_is_posted() {
-    let mut bank = bank_with_loan(square_example_terms());
+    let mut bank = bank_with_loan(square_loans_example_terms());
     let mut chain = [bank.transfer(CASH, VENDOR, 10_000), bank.transfer(CASH, VENDOR, 20_000)];
     (chain[0].flags, chain[1].flags) =
         (TransferFlags::PENDING | TransferFlags::LINKED, TransferFlags::PENDING);
@@ -59,7 +59,7 @@ fn reserved_chain_repays_when_it_is_posted() {
 
 #[test]
 fn only_credits_with_the_sale_code_repay_and_only_those_are_refunded() {
-    let mut bank = bank_with_loan(TakingsTerms { sale_code: 5, ..square_example_terms() });
+    let mut bank = bank_with_loan(TakingsTerms { sale_code: 5, ..square_loans_example_terms() });
     let gift = bank.pay(CASH, VENDOR, 10_000);
     let sale = Transfer { code: Code::new(5), ..bank.transfer(CASH, VENDOR, 10_000) };
     assert_eq!(bank.post(&[sale, sale]), ["created", "exists"]);
@@ -75,7 +75,7 @@ fn only_credits_with_the_sale_code_repay_and_only_those_are_refunded() {
 
 #[test]
 fn sale_from_another_shard_repays_and_stands_if_its_reversal_is_rejected() {
-    let mut bank = bank_with_loan(square_example_terms());
+    let mut bank = bank_with_loan(square_loans_example_terms());
     let [incoming, outgoing] = [(2, 1), (1, 2)].map(|(from, to)| clearing_account(from, to, LEDGER).unwrap());
     for clearing in [incoming, outgoing] {
         bank.open(clearing, AccountFlags::NONE);
@@ -104,20 +104,20 @@ fn invalid_loans_and_repayments_are_rejected() {
     limited.limits.exposure = Some(Money::new(1_500_000));
     let mut bank = Bank::new(limited, [VENDOR, 3]);
     for (terms, status) in [
-        (TakingsTerms { amount: Amount::MAX, ..square_example_terms() }, "amount_not_in_range"),
-        (TakingsTerms { fee: Amount::MAX, ..square_example_terms() }, "fee_exceeds_amount"),
-        (TakingsTerms { final_on: day(0), ..square_example_terms() }, "final_on_not_in_range"),
-        (square_example_terms(), "created"),
-        (square_example_terms(), "exists"),
-        (TakingsTerms { period_days: 30, ..square_example_terms() }, "loan_exists"),
+        (TakingsTerms { amount: Amount::MAX, ..square_loans_example_terms() }, "amount_not_in_range"),
+        (TakingsTerms { fee: Amount::MAX, ..square_loans_example_terms() }, "fee_exceeds_amount"),
+        (TakingsTerms { final_on: day(0), ..square_loans_example_terms() }, "final_on_not_in_range"),
+        (square_loans_example_terms(), "created"),
+        (square_loans_example_terms(), "exists"),
+        (TakingsTerms { period_days: 30, ..square_loans_example_terms() }, "loan_exists"),
     ] {
         assert_eq!(bank.disburse(VENDOR, LOAN, terms), status);
     }
-    assert_eq!(bank.disburse(VENDOR, 101, square_example_terms()), "account_has_a_takings_loan");
-    assert_eq!(bank.disburse(3, 101, square_example_terms()), "exceeds_exposure");
-    assert_eq!(bank.disburse(4, 101, square_example_terms()), "account_not_found");
+    assert_eq!(bank.disburse(VENDOR, 101, square_loans_example_terms()), "account_has_a_takings_loan");
+    assert_eq!(bank.disburse(3, 101, square_loans_example_terms()), "exceeds_exposure");
+    assert_eq!(bank.disburse(4, 101, square_loans_example_terms()), "account_not_found");
     let unknown_product =
-        Action::Disburse { loan_id: 101, product_id: PRODUCT + 1, terms: square_example_terms() };
+        Action::Disburse { loan_id: 101, product_id: PRODUCT + 1, terms: square_loans_example_terms() };
     assert_eq!(bank.submit(3, unknown_product), "product_not_found");
     for (account, id, amount, status) in [
         (3, 1, 100, "loan_not_found"),
@@ -137,10 +137,14 @@ fn invalid_loans_and_repayments_are_rejected() {
 }
 
 #[test]
-fn largest_loan_survives_the_largest_sale() {
+fn maximum_loan_and_sale_amounts_do_not_overflow() {
     let amount = Amount::new(fen_book::loan::money::MONEY_MAX);
-    let mut bank =
-        bank_with_loan(TakingsTerms { amount, fee: amount, final_on: day(3_660), ..square_example_terms() });
+    let mut bank = bank_with_loan(TakingsTerms {
+        amount,
+        fee: amount,
+        final_on: day(3_660),
+        ..square_loans_example_terms()
+    });
     let sale = bank.pay(CASH, VENDOR, 1 << 110);
     assert_eq!(bank.loan(LOAN).owed, Money::ZERO);
     assert_eq!(bank.post(&[reversal(&sale, 0)]), ["created"]);

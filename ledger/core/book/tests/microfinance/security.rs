@@ -1,6 +1,6 @@
 //! Guarantees, collateral and groups, on takings loans and on ordinary loans.
 
-use super::bank::{Bank, CASH, PRODUCT, percent, product, square_example_terms};
+use super::bank::{Bank, CASH, PRODUCT, percent, product, square_loans_example_terms};
 use fen_book::home::{Home, SLOTS, Side, Slots, home};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::Role;
@@ -63,7 +63,7 @@ pub(super) fn set_cover_policy_action() -> Action {
 }
 
 /// Closes a day and returns the provision.
-fn provision_tomorrow(bank: &mut Bank) -> i128 {
+fn close_day_and_get_provision(bank: &mut Bank) -> i128 {
     bank.close_days(1);
     bank.restart();
     bank.check();
@@ -76,7 +76,7 @@ fn guarantee_of_an_ordinary_loan_shrinks_is_called_and_survives_a_write_off() {
     let mut bank = Bank::new(product(), [ANNA, BO]);
     bank.pay(CASH, BO, 500_000);
     assert_eq!(disburse_ordinary(&mut bank, ANNA, LOAN), "created");
-    assert_eq!(bank.disburse(BO, LOAN, square_example_terms()), "loan_exists");
+    assert_eq!(bank.disburse(BO, LOAN, square_loans_example_terms()), "loan_exists");
     for (action, status) in [
         (guarantee(9, 400_000), "guarantor_not_found"),
         (guarantee(ANNA, 400_000), "guarantor_is_the_borrower"),
@@ -89,16 +89,16 @@ fn guarantee_of_an_ordinary_loan_shrinks_is_called_and_survives_a_write_off() {
     }
     let withdrawal = bank.transfer(BO, CASH, 100_001);
     assert_eq!(bank.post(&[withdrawal]), ["exceeds_holds"]);
-    assert_eq!(provision_tomorrow(&mut bank), 10_000);
+    assert_eq!(close_day_and_get_provision(&mut bank), 10_000);
     assert_eq!(bank.submit(0, set_cover_policy_action()), "created");
-    assert_eq!(provision_tomorrow(&mut bank), 6_000, "1 % of the 6,000.00 that is not held");
+    assert_eq!(close_day_and_get_provision(&mut bank), 6_000, "1 % of the 6,000.00 that is not held");
 
     let repayment =
         LoanAction::Repay { account_id: AccountId::ZERO, amount: Amount::new(100_000), in_advance: None };
     assert_eq!(loan_event(&mut bank, LOAN, repayment), "created");
     assert_eq!(bank.held(BO), 360_000);
     bank.close_days(58);
-    assert_eq!(provision_tomorrow(&mut bank), 27_000, "5 % of 9,000.00 less 3,600.00");
+    assert_eq!(close_day_and_get_provision(&mut bank), 27_000, "5 % of 9,000.00 less 3,600.00");
     assert_eq!(
         [call_guarantee_action(1), call_guarantee_action(2), call_guarantee_action(2)]
             .map(|call| bank.submit(ANNA, call)),
@@ -113,7 +113,7 @@ fn guarantee_of_an_ordinary_loan_shrinks_is_called_and_survives_a_write_off() {
     bank.check();
 
     assert_eq!(loan_event(&mut bank, LOAN, LoanAction::WriteOff), "created");
-    assert_eq!((provision_tomorrow(&mut bank), bank.held(BO)), (0, 260_000));
+    assert_eq!((close_day_and_get_provision(&mut bank), bank.held(BO)), (0, 260_000));
     assert_eq!(bank.submit(ANNA, call_guarantee_action(3)), "created");
     assert_eq!(
         (bank.balance(BO), bank.held(BO), bank.control_account_balance(Role::Recovery)),
@@ -123,10 +123,10 @@ fn guarantee_of_an_ordinary_loan_shrinks_is_called_and_survives_a_write_off() {
 }
 
 #[test]
-fn one_item_covers_several_loans_up_to_its_value() {
+fn one_collateral_item_covers_several_loans_up_to_its_value() {
     let mut bank = Bank::new(product(), [ANNA, BO]);
     assert_eq!(
-        [disburse_ordinary(&mut bank, ANNA, LOAN), bank.disburse(BO, 101, square_example_terms())],
+        [disburse_ordinary(&mut bank, ANNA, LOAN), bank.disburse(BO, 101, square_loans_example_terms())],
         ["created"; 2]
     );
     assert_eq!(disburse_ordinary(&mut bank, ANNA, 101), "loan_exists");
@@ -140,18 +140,22 @@ fn one_item_covers_several_loans_up_to_its_value() {
     ] {
         assert_eq!(bank.submit(account, action), status);
     }
-    assert_eq!(provision_tomorrow(&mut bank), 16_000, "1 % of 20,000.00 less half of 8,000.00");
+    assert_eq!(close_day_and_get_provision(&mut bank), 16_000, "1 % of 20,000.00 less half of 8,000.00");
     assert_eq!(bank.submit(ANNA, put_collateral_action(400_000)), "created");
     assert_eq!([LOAN, 101].map(|id| bank.book.loan_security(id).unwrap().secured.get()), [300_000, 100_000]);
-    assert_eq!(provision_tomorrow(&mut bank), 18_000);
+    assert_eq!(close_day_and_get_provision(&mut bank), 18_000);
     bank.pay(CASH, BO, 10_000_000);
-    assert_eq!(provision_tomorrow(&mut bank), 8_000, "the repaid loan leaves the entire value to the other");
+    assert_eq!(
+        close_day_and_get_provision(&mut bank),
+        8_000,
+        "the repaid loan leaves the entire value to the other"
+    );
     let release = Action::ReleaseCollateral { loan_id: LOAN, owner: AccountId::new(ANNA), collateral_id: 7 };
     assert_eq!(
         [release.clone(), release].map(|action| bank.submit(ANNA, action)),
         ["created", "pledge_not_found"]
     );
-    assert_eq!(provision_tomorrow(&mut bank), 10_000);
+    assert_eq!(close_day_and_get_provision(&mut bank), 10_000);
 }
 
 #[test]
@@ -178,21 +182,21 @@ fn group_pays_arrears_in_equal_parts_as_far_as_balances_allow() {
     ] {
         assert_eq!(bank.submit(account, action), status);
     }
-    assert_eq!(provision_tomorrow(&mut bank), 18_000);
+    assert_eq!(close_day_and_get_provision(&mut bank), 18_000);
     bank.close_days(30);
     assert_eq!(bank.submit(5, Action::SecureByGroup { loan_id: 101 }), "group_in_arrears");
     assert_eq!(bank.submit(ANNA, Action::CallGroup { id: 1, loan_id: LOAN }), "created");
     assert_eq!([BO, CHEN, 5].map(|account| bank.balance(account)), [0, 55_000, 1_055_000]);
     assert_eq!(bank.submit(ANNA, Action::CallGroup { id: 2, loan_id: LOAN }), "nothing_overdue");
-    assert_eq!(provision_tomorrow(&mut bank), 7_200 + 50_000);
+    assert_eq!(close_day_and_get_provision(&mut bank), 7_200 + 50_000);
 }
 
 #[test]
-fn after_a_split_only_the_borrowers_shard_runs_a_loan() {
+fn after_a_split_only_the_borrowers_shard_services_a_loan() {
     let mut bank = Bank::new(product(), [ANNA, BO]);
     bank.pay(CASH, BO, 500_000);
     assert_eq!(
-        [bank.disburse(ANNA, LOAN, square_example_terms()), bank.submit(ANNA, guarantee(BO, 400_000))],
+        [bank.disburse(ANNA, LOAN, square_loans_example_terms()), bank.submit(ANNA, guarantee(BO, 400_000))],
         ["created"; 2]
     );
     let Home::Slot(slot) = home(AccountId::new(ANNA)) else { panic!("a customer has a slot") };

@@ -177,7 +177,7 @@ impl Bank {
             },
             3..=4 => ReceivableAction::Pass(assignment),
             5..=6 => ReceivableAction::Sell { passing: assignment, price: self.amount() },
-            _ => ReceivableAction::Settle { id: self.known_id(), is_paid: self.rng.once_in(2) },
+            _ => ReceivableAction::Settle { id: self.random_recent_id(), is_paid: self.rng.once_in(2) },
         };
         ReceivableOrder { receivable_id: self.rng.choose(&CLAIMS), act: action }
     }
@@ -226,7 +226,7 @@ impl Bank {
             15 => AgreementAction::Decide(Box::new(self.decision())),
             16 => AgreementAction::WithdrawConsent { consent: 1 },
             17..=18 => AgreementAction::ValueTransfer {
-                transfer_id: TransferId::new(self.known_id()),
+                transfer_id: TransferId::new(self.random_recent_id()),
                 value_on: self.day(),
                 correction: self.rng.once_in(3).then(|| Correction {
                     interest: self.rng.choose(&[0, 12, -12, i128::MAX, i128::MIN]),

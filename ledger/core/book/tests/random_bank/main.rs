@@ -131,21 +131,21 @@ impl Bank {
     /// Returns a new id most of the time, and occasionally one that is already in use.
     fn id(&mut self) -> u128 {
         if self.rng.once_in(12) {
-            return self.known_id();
+            return self.random_recent_id();
         }
         let id = u128::try_from(self.ids.len()).unwrap() + 1_000;
         self.ids.push(id);
         id
     }
 
-    fn known_id(&mut self) -> u128 {
+    fn random_recent_id(&mut self) -> u128 {
         let recent = self.ids.len().saturating_sub(12);
         self.rng.choose(&self.ids[recent..])
     }
 
     /// Returns a loan event id for a waiver or reversal to refer to.
     fn event(&mut self) -> u128 {
-        if self.rng.once_in(12) { self.known_id() } else { self.rng.choose(&self.events) }
+        if self.rng.once_in(12) { self.random_recent_id() } else { self.rng.choose(&self.events) }
     }
 
     fn amount(&mut self) -> Amount {
@@ -219,7 +219,7 @@ impl Bank {
             debit_account_id: if resolves_pending { AccountId::ZERO } else { self.account() },
             credit_account_id: if resolves_pending { AccountId::ZERO } else { self.account() },
             amount: if resolves_pending { Amount::ZERO } else { self.amount() },
-            pending_id: TransferId::new(if resolves_pending { self.known_id() } else { 0 }),
+            pending_id: TransferId::new(if resolves_pending { self.random_recent_id() } else { 0 }),
             timeout: TimeoutSeconds::new(if flags == TransferFlags::PENDING {
                 self.rng.choose(&[0, 1, 3])
             } else {

@@ -85,7 +85,7 @@ impl PlainAndPackedBanks {
             bank.book.split_loans(moving, side);
             bank.book.serve(served, served);
         }
-        self.packed.book.pack_unserved_customers();
+        self.packed.book.pack_customers_of_other_shards();
         assert_ne!(
             self.packed.book.allocated_record_bytes(),
             self.plain.book.allocated_record_bytes(),
@@ -95,7 +95,7 @@ impl PlainAndPackedBanks {
 }
 
 #[test]
-fn packing_unserved_customers_changes_no_result() {
+fn packing_customers_of_other_shards_changes_no_result() {
     let mut all = Slots::NONE;
     (0..SLOTS).for_each(|slot| all.add(slot));
     for seed in 0..SCENARIOS {

@@ -56,14 +56,14 @@ pub(crate) fn microloan() -> Product {
     }
 }
 
-pub(crate) struct LoanTestWorld {
+pub(crate) struct LoanFixture {
     pub(crate) book: Book,
     pub(crate) pages: InMemoryCheckpoint,
     pub(crate) clock: u64,
     pub(crate) next_id: u128,
 }
 
-impl LoanTestWorld {
+impl LoanFixture {
     pub(crate) fn new(product: &Product) -> Self {
         let mut world =
             Self { book: Book::new(), pages: InMemoryCheckpoint::default(), clock: 1_000, next_id: 1_000 };

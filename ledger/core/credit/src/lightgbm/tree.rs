@@ -10,7 +10,7 @@ const DEFAULT_LEFT: u8 = 2;
 
 /// How a tree handles a missing value: bits 2 and 3 of its decision type.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum MissingRule {
+enum MissingValueRule {
     /// A missing value is treated as zero.
     AsZero,
     /// Both a missing value and zero take the default direction.
@@ -191,9 +191,9 @@ impl TreeSplits {
             return Ok(forest.store_categories(set));
         }
         let rule = match decision >> 2 & 3 {
-            0 => MissingRule::AsZero,
-            1 => MissingRule::DefaultWithZero,
-            2 => MissingRule::DefaultOnly,
+            0 => MissingValueRule::AsZero,
+            1 => MissingValueRule::DefaultWithZero,
+            2 => MissingValueRule::DefaultOnly,
             _ => {
                 let message = format!("'{decision}' is unknown");
                 return Err(FileError::at_line(line, "decision_type", message));
@@ -202,9 +202,9 @@ impl TreeSplits {
         let default_left = decision & DEFAULT_LEFT != 0;
         let zero_is_left = FeatureValue::ZERO <= threshold;
         let (missing_left, zero_left) = match rule {
-            MissingRule::AsZero => (zero_is_left, zero_is_left),
-            MissingRule::DefaultWithZero => (default_left, default_left),
-            MissingRule::DefaultOnly => (default_left, zero_is_left),
+            MissingValueRule::AsZero => (zero_is_left, zero_is_left),
+            MissingValueRule::DefaultWithZero => (default_left, default_left),
+            MissingValueRule::DefaultOnly => (default_left, zero_is_left),
         };
         Ok(SplitCondition::AtMost { threshold: threshold.comparison_key(), missing_left, zero_left })
     }

@@ -6,7 +6,7 @@ use fen_credit::{FeatureInput, FeatureReader, FeatureSchema, Model, Scorer, Scor
 use std::path::PathBuf;
 
 /// The features of the models that have named categories.
-pub(crate) const NAMED: [&str; 7] =
+pub(crate) const NAMED_CATEGORY_FEATURES: [&str; 7] =
     ["income", "months_employed", "debt", "region", "age", "branch", "is_known"];
 
 /// Returns the path of a directory in this crate.

@@ -150,7 +150,7 @@ pub(crate) fn postings(deposit: &Deposit) -> Vec<(Day, PostingKind, i128)> {
 }
 
 impl Model<'_> {
-    fn on_deposit(&self, day: Day) -> Fraction {
+    fn deposited_balance(&self, day: Day) -> Fraction {
         let movements = self.deposit.movements.iter().filter(|movement| movement.on <= day);
         let withdrawn_interest =
             self.withdrawn_interest.iter().filter(|(on, _)| *on <= day).map(|(_, amount)| amount);
@@ -177,7 +177,7 @@ impl Model<'_> {
     /// and reduces the earning balance instead.
     fn cap_non_compounding(&mut self, today: Day, booked_on: Day, newest: &Fraction) {
         let withdrawn_interest: Fraction = self.withdrawn_interest.iter().map(|(_, amount)| amount).sum();
-        let balance = self.on_deposit(today) - &withdrawn_interest + &self.posted;
+        let balance = self.deposited_balance(today) - &withdrawn_interest + &self.posted;
         let non_compounding = &self.posted - &withdrawn_interest - &self.earning;
         if self.deposit.terms.overdraft.is_none() && non_compounding <= balance.clone().max(zero()) {
             return;
@@ -190,7 +190,7 @@ impl Model<'_> {
 
     /// Returns whether a day is in a month or half month that is evaluated as a unit and does not end before
     /// the deposit does.
-    fn is_unfinished(&self, day: Day) -> bool {
+    fn is_in_incomplete_window(&self, day: Day) -> bool {
         let (year, month, day_of_month) = day.ymd();
         let last = match self.deposit.terms.balance {
             BalanceRule::EndOfDay | BalanceRule::Average => return false,
@@ -220,7 +220,7 @@ impl Model<'_> {
     }
 
     /// Returns the balance that counts for a day under the balance rule.
-    fn counted_balance(&self, day: Day, period: &[Day]) -> Fraction {
+    fn qualifying_balance(&self, day: Day, period: &[Day]) -> Fraction {
         let (year, month, day_of_month) = day.ymd();
         let last = Day::from_ymd(year, month, days_in_month(year, month)).unwrap();
         let date = |day_of_month| Day::from_ymd(year, month, day_of_month).unwrap();
@@ -229,10 +229,10 @@ impl Model<'_> {
                 return zero();
             }
             let days = (from.number()..=to.number()).map(|number| Day::from_number(number).unwrap());
-            days.map(|day| self.on_deposit(day)).min().unwrap()
+            days.map(|day| self.deposited_balance(day)).min().unwrap()
         };
         match self.deposit.terms.balance {
-            BalanceRule::EndOfDay => self.on_deposit(day),
+            BalanceRule::EndOfDay => self.deposited_balance(day),
             BalanceRule::Average => self.average(period) - &self.earning,
             BalanceRule::LowestFrom10th => lowest(date(10), last),
             BalanceRule::HalfMonths if day_of_month <= 15 => {
@@ -249,15 +249,16 @@ impl Model<'_> {
             return zero();
         }
         let days = (day_before.number()..last.number()).map(|number| Day::from_number(number).unwrap());
-        let withdrawals =
-            days.map(|day| (self.on_deposit(day) - self.on_deposit(day.plus_days(1).unwrap())).max(zero()));
-        self.on_deposit(day_before) - withdrawals.sum::<Fraction>()
+        let withdrawals = days.map(|day| {
+            (self.deposited_balance(day) - self.deposited_balance(day.plus_days(1).unwrap())).max(zero())
+        });
+        self.deposited_balance(day_before) - withdrawals.sum::<Fraction>()
     }
 
     /// Returns the average balance of the days since opening, counting overdrawn days as zero.
     fn average(&self, period: &[Day]) -> Fraction {
         let days: Vec<&Day> = period.iter().filter(|day| **day >= self.deposit.opened_on).collect();
-        let balances = days.iter().map(|day| (self.on_deposit(**day) + &self.earning).max(zero()));
+        let balances = days.iter().map(|day| (self.deposited_balance(**day) + &self.earning).max(zero()));
         balances.sum::<Fraction>() / integer(i128::try_from(days.len()).unwrap())
     }
 
@@ -277,8 +278,8 @@ impl Model<'_> {
         let mut compounds = false;
         for (index, day) in period.iter().enumerate() {
             let share = day_year_fraction(terms.day_count, *day);
-            let balance = self.counted_balance(*day, period) + &self.earning;
-            let accrued = if earns && !self.is_unfinished(*day) {
+            let balance = self.qualifying_balance(*day, period) + &self.earning;
+            let accrued = if earns && !self.is_in_incomplete_window(*day) {
                 self.annual_interest(&balance, &compounded, *day, rate_date)
             } else {
                 Vec::new()
@@ -297,7 +298,7 @@ impl Model<'_> {
                 tiers[tier] += interest;
             }
             if let Some(overdraft) = terms.overdraft {
-                let beyond = self.on_deposit(*day)
+                let beyond = self.deposited_balance(*day)
                     + &self.earning
                     + &compounded_overdraft
                     + money_to_fraction(overdraft.free);

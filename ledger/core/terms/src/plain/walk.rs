@@ -3,14 +3,14 @@
 //!
 //! **Invariant.** The rows equal those of [`Plain::rows`], which runs this walk to its end.
 
-use super::{AccrualUnit, DAYS_OF_YEARS, OPERAND_MAX, Plain, build_instalment};
+use super::{ACT_ACT_TICKS_PER_YEAR, AccrualUnit, OPERAND_MAX, Plain, build_instalment};
 use crate::day::{Day, DueDays, PeriodUnit};
 use crate::instalment::Instalment;
 use crate::money::Money;
 use crate::terms::Amortisation;
 
 /// The largest rounding unit for which none of the sums below can overflow.
-const UNIT_MAX: Money = Money::new(1 << 60);
+const ROUNDING_UNIT_MAX: Money = Money::new(1 << 60);
 
 /// A cursor over the instalments of one loan.
 #[derive(Clone, Debug)]
@@ -63,7 +63,7 @@ impl Plain {
         };
         let units_per_day = match self.accrual_unit {
             AccrualUnit::PerPeriod | AccrualUnit::Days => 1_u128,
-            AccrualUnit::DaysOfYears => DAYS_OF_YEARS,
+            AccrualUnit::DaysOfYears => ACT_ACT_TICKS_PER_YEAR,
         };
         let units_max = u128::from(self.period.every) * days * units_per_day;
         let fits = self.numerator.checked_mul(units_max).is_some_and(|factor| factor < OPERAND_MAX);
@@ -71,7 +71,7 @@ impl Plain {
         !is_level
             && self.amortisation != Amortisation::Bullet
             && fits
-            && self.rounding.to <= UNIT_MAX
+            && self.rounding.to <= ROUNDING_UNIT_MAX
             && last.is_some()
     }
 }

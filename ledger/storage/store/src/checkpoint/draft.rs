@@ -5,8 +5,8 @@
 
 use super::manifest::{Manifest, SLOTS_PER_LEGACY_SLOT, manifest_file_name, parse_generation_number};
 use super::{
-    CheckpointError, Generation, HEADER_BYTES_MAX, PAGE_BYTES, PAGES_NAME, PageId, PageLocation, PageStore,
-    SLOT_BYTES,
+    CheckpointError, Generation, HEADER_BYTES_MAX, PAGE_BYTES, PAGES_FILE_NAME, PageId, PageLocation,
+    PageStore, SLOT_BYTES,
 };
 use crate::background::WRITE_CHUNK_BYTES;
 use crate::disk::BlockAlignedBuffer;
@@ -15,7 +15,7 @@ use fen_book::snapshot::column_page_record_bytes;
 use std::sync::Arc;
 
 /// The number of slots by which the file grows at a time (4 MiB).
-const GROWTH_SLOTS: u64 = 1024;
+const FILE_GROWTH_SLOTS: u64 = 1024;
 
 /// A checkpoint that is being written alongside the current one. If it is dropped before [`CheckpointDraft::finish`]
 /// succeeds, it has no effect.
@@ -49,7 +49,7 @@ impl<'s> CheckpointDraft<'s> {
             .current
             .pages_file()
             .size()
-            .map_err(CheckpointError::map_disk_error(PAGES_NAME, "reading"))?;
+            .map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "reading"))?;
         let (used, manifest) = (store.slots_in_use(), store.current.manifest().clone());
         let run =
             PageWriteBuffer { blocks: BlockAlignedBuffer::zeroed(WRITE_CHUNK_BYTES), first: 0, slots: 0 };
@@ -86,7 +86,7 @@ impl<'s> CheckpointDraft<'s> {
         let start = self.run.slots * SLOT_BYTES;
         let fits = start + location.slot_count() * SLOT_BYTES <= WRITE_CHUNK_BYTES;
         if !is_contiguous || !fits {
-            if let Err(error) = self.write_run() {
+            if let Err(error) = self.write_buffered_pages() {
                 self.release_slots(&location);
                 return Err(error);
             }
@@ -155,14 +155,15 @@ impl<'s> CheckpointDraft<'s> {
             return Err(CheckpointError::TooLarge { bytes: header.len(), limit: HEADER_BYTES_MAX });
         }
         assert!(!self.finished, "a draft can be finished only once");
-        self.write_run()?;
+        self.write_buffered_pages()?;
         let pages = Arc::clone(self.store.current.pages_file());
         let number = self.store.last_number + 1;
         self.manifest.generation = number;
         header.clone_into(&mut self.manifest.header);
 
         let store = &mut *self.store;
-        let synced = pages.sync().map_err(CheckpointError::map_sync_or_rename_error(PAGES_NAME, "syncing"));
+        let synced =
+            pages.sync().map_err(CheckpointError::map_sync_or_rename_error(PAGES_FILE_NAME, "syncing"));
         store.poison_on_error(synced)?;
         let written = self.manifest.write(store.disk.as_ref(), &store.directory);
         store.poison_on_error(written)?;
@@ -187,9 +188,9 @@ impl<'s> CheckpointDraft<'s> {
         }
         let end = first + count;
         if end as u64 > self.slots {
-            let slots = (end as u64).next_multiple_of(GROWTH_SLOTS);
+            let slots = (end as u64).next_multiple_of(FILE_GROWTH_SLOTS);
             let grown = self.store.current.pages_file().allocate(slots * SLOT_BYTES as u64);
-            let grown = grown.map_err(CheckpointError::map_disk_error(PAGES_NAME, "growing"));
+            let grown = grown.map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "growing"));
             self.store.poison_on_error(grown)?;
             self.slots = slots;
         }
@@ -200,7 +201,7 @@ impl<'s> CheckpointDraft<'s> {
         self.lowest = end;
         let source = std::io::ErrorKind::FileTooLarge;
         u32::try_from(first)
-            .map_err(|_| CheckpointError::map_disk_error(PAGES_NAME, "growing")(source.into()))
+            .map_err(|_| CheckpointError::map_disk_error(PAGES_FILE_NAME, "growing")(source.into()))
     }
 
     /// Releases the slots last allocated by [`Self::allocate_slots`].
@@ -209,7 +210,7 @@ impl<'s> CheckpointDraft<'s> {
         self.used[self.lowest..][..location.slot_count()].fill(false);
     }
 
-    fn write_run(&mut self) -> Result<(), CheckpointError> {
+    fn write_buffered_pages(&mut self) -> Result<(), CheckpointError> {
         if self.run.slots == 0 {
             return Ok(());
         }
@@ -217,7 +218,7 @@ impl<'s> CheckpointDraft<'s> {
         let offset = u64::from(self.run.first) * SLOT_BYTES as u64;
         let written = self.store.current.pages_file().write_durable_at(bytes, offset);
         self.store
-            .poison_on_error(written.map_err(CheckpointError::map_disk_error(PAGES_NAME, "writing")))?;
+            .poison_on_error(written.map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "writing")))?;
         self.run.slots = 0;
         Ok(())
     }

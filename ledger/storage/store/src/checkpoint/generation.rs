@@ -2,7 +2,7 @@
 
 use super::manifest::Manifest;
 use super::page_location::{DecodedPage, PageLocation};
-use super::{CheckpointError, PAGE_BYTES, PAGES_NAME, PageId, SLOT_BYTES};
+use super::{CheckpointError, PAGE_BYTES, PAGES_FILE_NAME, PageId, SLOT_BYTES};
 use crate::disk::{BlockAlignedBuffer, File};
 use crossbeam_channel::bounded;
 use fen_book::pages::{LoadedPage, PageSourceError};
@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::{iter, thread};
 
 /// The maximum number of contiguous pages read at once.
-const RUN_PAGES: usize = 32;
+const PAGES_PER_READ_MAX: usize = 32;
 
 /// The minimum number of pages for which read-ahead pays off (64 MiB).
 const READ_AHEAD_PAGES_MIN: usize = 1024;
@@ -49,7 +49,7 @@ impl Generation {
 
     /// Checks that every slot is within the file.
     pub(super) fn open(manifest: Manifest, pages: Arc<dyn File>) -> Result<Self, CheckpointError> {
-        let size = pages.size().map_err(CheckpointError::map_disk_error(PAGES_NAME, "reading"))?;
+        let size = pages.size().map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "reading"))?;
         for (id, location) in &manifest.pages {
             if location.offset() + (location.slot_count() * SLOT_BYTES) as u64 > size {
                 return Err(corrupt_page_error(*id, location));
@@ -99,7 +99,7 @@ impl Generation {
         let Some(location) = self.manifest.pages.get(&id) else { return Ok(false) };
         let mut stored = vec![0; location.bytes];
         let read_result = self.pages.read_at(&mut stored, location.offset());
-        read_result.map_err(CheckpointError::map_disk_error(PAGES_NAME, "reading"))?;
+        read_result.map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "reading"))?;
         let decoded = location.verify_and_decode(&stored, page);
         if let DecodedPage::Columns(columns) = decoded.ok_or_else(|| corrupt_page_error(id, location))? {
             columns.unpack_into(page);
@@ -156,7 +156,7 @@ impl Generation {
         if wanted.len() >= READ_AHEAD_PAGES_MIN {
             return self.load_ahead(wanted, runs_ahead, visit);
         }
-        let buffer_bytes = wanted.len().min(RUN_PAGES) * PAGE_BYTES;
+        let buffer_bytes = wanted.len().min(PAGES_PER_READ_MAX) * PAGE_BYTES;
         let (mut stored, mut pages) =
             (BlockAlignedBuffer::zeroed(buffer_bytes), BlockAlignedBuffer::zeroed(buffer_bytes));
         for run in group_into_runs(wanted) {
@@ -181,11 +181,11 @@ impl Generation {
                 let (filled_tx, filled_rx) = bounded(runs_ahead);
                 let (empty_tx, empty_rx) = bounded(READ_AHEAD_RUNS);
                 for _ in 0..READ_AHEAD_RUNS {
-                    let _sent = empty_tx.send(BlockAlignedBuffer::zeroed(RUN_PAGES * PAGE_BYTES));
+                    let _sent = empty_tx.send(BlockAlignedBuffer::zeroed(PAGES_PER_READ_MAX * PAGE_BYTES));
                 }
                 let mut own_runs = runs.iter().skip(first).step_by(READ_AHEAD_THREADS);
                 let read_all = move || {
-                    let mut stored = BlockAlignedBuffer::zeroed(RUN_PAGES * PAGE_BYTES);
+                    let mut stored = BlockAlignedBuffer::zeroed(PAGES_PER_READ_MAX * PAGE_BYTES);
                     let mut unused = None;
                     own_runs.try_for_each(|run| {
                         let mut pages = unused.take().or_else(|| empty_rx.recv().ok())?;
@@ -199,7 +199,7 @@ impl Generation {
                 let spawned =
                     thread::Builder::new().name("fen-read-ahead".to_owned()).spawn_scoped(scope, read_all);
                 spawned.map_err(CheckpointError::map_disk_error(
-                    PAGES_NAME,
+                    PAGES_FILE_NAME,
                     "starting a read-ahead thread for",
                 ))?;
                 readers.push((filled_rx, empty_tx));
@@ -225,7 +225,7 @@ impl Generation {
         let offset = run.first().map_or(0, |(_, first)| first.offset());
         let stored = &mut stored.as_mut_slice()[..slots * SLOT_BYTES];
         let read_result = self.pages.read_once_at(stored, offset);
-        read_result.map_err(CheckpointError::map_disk_error(PAGES_NAME, "reading"))?;
+        read_result.map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "reading"))?;
         let (mut rest, mut decoded) = (&*stored, Vec::with_capacity(run.len()));
         for ((id, location), page) in run.iter().zip(pages.as_mut_slice().chunks_exact_mut(PAGE_BYTES)) {
             let page = location.verify_and_decode(&rest[..location.bytes], page);
@@ -241,7 +241,7 @@ fn group_into_runs(pages: PageRun<'_>) -> impl Iterator<Item = PageRun<'_>> {
     let mut rest = pages.into_iter().peekable();
     iter::from_fn(move || {
         let mut run = vec![rest.next()?];
-        while run.len() < RUN_PAGES
+        while run.len() < PAGES_PER_READ_MAX
             && let Some((_, next)) = rest.peek()
             && run.last().is_some_and(|(_, last)| last.end_slot() == Some(next.slot))
         {
@@ -274,5 +274,5 @@ fn visit_run(
 
 fn corrupt_page_error(id: PageId, location: &PageLocation) -> CheckpointError {
     let PageId { table, page } = id;
-    CheckpointError::CorruptPage { table, page, file: PAGES_NAME.to_owned(), offset: location.offset() }
+    CheckpointError::CorruptPage { table, page, file: PAGES_FILE_NAME.to_owned(), offset: location.offset() }
 }

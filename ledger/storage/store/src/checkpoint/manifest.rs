@@ -16,11 +16,11 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 pub(super) const FORMAT_VERSION: u32 = 3;
 
 /// The format of releases 0.2.0 and 0.3.0: pages are uncompressed or LZ4 blocks.
-const LZ4_VERSION: u32 = 2;
+const LZ4_FORMAT_VERSION: u32 = 2;
 
 /// The format of release 0.1.0: uncompressed pages in page-sized slots. It is written if all pages are stored
 /// that way.
-const UNCOMPRESSED_VERSION: u32 = 1;
+const UNCOMPRESSED_FORMAT_VERSION: u32 = 1;
 
 /// The number of current slots per slot of that legacy format.
 pub(super) const SLOTS_PER_LEGACY_SLOT: usize = PAGE_BYTES / SLOT_BYTES;
@@ -52,9 +52,9 @@ struct ManifestPrefix {
     zero: [u8; 28],
 }
 
-const HEAD_BYTES: usize = 64;
-const CHECKSUM_FROM: usize = 16;
-const _: () = assert!(size_of::<ManifestPrefix>() == HEAD_BYTES);
+const MANIFEST_PREFIX_BYTES: usize = 64;
+const CHECKSUMMED_START_OFFSET: usize = 16;
+const _: () = assert!(size_of::<ManifestPrefix>() == MANIFEST_PREFIX_BYTES);
 
 #[derive(Clone, Copy, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
@@ -73,7 +73,10 @@ const _: () = assert!(size_of::<PageEntry>() == ENTRY_BYTES);
 
 /// Returns the checksum of everything after its own field. From version 3 it covers the version too.
 fn checksum(version: u32, manifest: &[u8]) -> u32 {
-    crc32c::crc32c_append(if version > LZ4_VERSION { version } else { 0 }, &manifest[CHECKSUM_FROM..])
+    crc32c::crc32c_append(
+        if version > LZ4_FORMAT_VERSION { version } else { 0 },
+        &manifest[CHECKSUMMED_START_OFFSET..],
+    )
 }
 
 /// The contents of a manifest.
@@ -91,17 +94,18 @@ impl Manifest {
             self.header.len() <= HEADER_BYTES_MAX,
             "the header size was already checked against the limit"
         );
-        let mut bytes = Vec::with_capacity(HEAD_BYTES + self.header.len() + self.pages.len() * ENTRY_BYTES);
+        let mut bytes =
+            Vec::with_capacity(MANIFEST_PREFIX_BYTES + self.header.len() + self.pages.len() * ENTRY_BYTES);
         let legacy_slot = |location: &PageLocation| {
             let slots = u32::try_from(SLOTS_PER_LEGACY_SLOT).ok()?;
             (location.bytes == PAGE_BYTES && location.slot.is_multiple_of(slots))
                 .then(|| location.slot / slots)
         };
         let is_legacy = self.pages.values().all(|location| legacy_slot(location).is_some());
-        let compressed_version = if self.may_have_column_pages { FORMAT_VERSION } else { LZ4_VERSION };
+        let compressed_version = if self.may_have_column_pages { FORMAT_VERSION } else { LZ4_FORMAT_VERSION };
         let mut head = ManifestPrefix {
             magic: MAGIC,
-            version: if is_legacy { UNCOMPRESSED_VERSION } else { compressed_version },
+            version: if is_legacy { UNCOMPRESSED_FORMAT_VERSION } else { compressed_version },
             checksum: 0,
             generation: self.generation,
             pages: self.pages.len() as u64,
@@ -119,7 +123,7 @@ impl Manifest {
             bytes.extend_from_slice(item.as_bytes());
         }
         head.checksum = checksum(head.version, &bytes);
-        bytes[..HEAD_BYTES].copy_from_slice(head.as_bytes());
+        bytes[..MANIFEST_PREFIX_BYTES].copy_from_slice(head.as_bytes());
         bytes
     }
 
@@ -151,17 +155,18 @@ impl Manifest {
         if items.len() as u64 != head.pages || !remainder.is_empty() {
             return Err(corrupt("its length does not match its page count"));
         }
-        let slot_scale = if head.version == UNCOMPRESSED_VERSION {
+        let slot_scale = if head.version == UNCOMPRESSED_FORMAT_VERSION {
             u32::try_from(SLOTS_PER_LEGACY_SLOT).unwrap_or(0)
         } else {
             1
         };
-        let pages = decode_items(items, slot_scale).ok_or_else(|| corrupt("its pages are out of order"))?;
+        let pages =
+            decode_page_entries(items, slot_scale).ok_or_else(|| corrupt("its pages are out of order"))?;
         Ok(Self {
             generation,
             header: header.to_owned(),
             pages,
-            may_have_column_pages: head.version > LZ4_VERSION,
+            may_have_column_pages: head.version > LZ4_FORMAT_VERSION,
         })
     }
 
@@ -198,7 +203,10 @@ impl Manifest {
 
 /// Decodes the page entries if their ids are strictly ascending. Slot numbers are multiplied by the given
 /// factor to convert them to the current slot size.
-fn decode_items(items: &[[u8; ENTRY_BYTES]], slot_scale: u32) -> Option<BTreeMap<PageId, PageLocation>> {
+fn decode_page_entries(
+    items: &[[u8; ENTRY_BYTES]],
+    slot_scale: u32,
+) -> Option<BTreeMap<PageId, PageLocation>> {
     let mut pages = BTreeMap::new();
     for item in items {
         let PageEntry { hash, table, compressed_bytes, page, slot, checksum } =
@@ -230,7 +238,7 @@ mod tests {
     }
 
     fn with_valid_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
-        let checksum = crc32c::crc32c(&bytes[CHECKSUM_FROM..]);
+        let checksum = crc32c::crc32c(&bytes[CHECKSUMMED_START_OFFSET..]);
         bytes[12..16].copy_from_slice(&checksum.to_le_bytes());
         bytes
     }
@@ -271,7 +279,7 @@ mod tests {
     fn uncompressed_legacy_format_is_read() {
         let mut bytes = sample_manifest().encode();
         bytes[8] = 1;
-        for item in bytes[HEAD_BYTES + 6..].as_chunks_mut::<ENTRY_BYTES>().0 {
+        for item in bytes[MANIFEST_PREFIX_BYTES + 6..].as_chunks_mut::<ENTRY_BYTES>().0 {
             item[18..20].fill(0);
         }
         let manifest = Manifest::decode(&with_valid_checksum(bytes), 12).unwrap();
@@ -296,7 +304,7 @@ mod tests {
     #[test]
     fn unordered_pages_are_rejected_despite_valid_checksum() {
         let mut bytes = sample_manifest().encode();
-        let first = HEAD_BYTES + 6;
+        let first = MANIFEST_PREFIX_BYTES + 6;
         bytes.copy_within(first..first + ENTRY_BYTES, first + ENTRY_BYTES);
         let text = Manifest::decode(&with_valid_checksum(bytes), 12).unwrap_err().to_string();
         assert!(text.contains("out of order"), "{text}");
@@ -311,7 +319,7 @@ mod tests {
         /// With a valid checksum, arbitrary field values cause neither a panic nor an allocation larger than
         /// the input.
         #[test]
-        fn arbitrary_fields_are_harmless(bytes in proptest::collection::vec(any::<u8>(), 48..400)) {
+        fn arbitrary_manifest_fields_cannot_cause_large_allocations(bytes in proptest::collection::vec(any::<u8>(), 48..400)) {
             let mut bytes = [[0; 16].as_slice(), &bytes].concat();
             bytes[..8].copy_from_slice(&MAGIC);
             bytes[8] = 1;

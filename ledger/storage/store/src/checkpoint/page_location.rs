@@ -41,7 +41,7 @@ impl PageLocation {
             buffer.copy_from_slice(stored);
             return Some(DecodedPage::InBuffer);
         }
-        if ColumnPage::is_stored_form(stored) {
+        if ColumnPage::is_column_encoded(stored) {
             return ColumnPage::decode(stored).map(DecodedPage::Columns);
         }
         let bytes = lz4_flex::block::decompress_into(stored, buffer).ok()?;

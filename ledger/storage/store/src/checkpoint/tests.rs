@@ -147,7 +147,7 @@ fn only_changed_pages_are_written_and_space_is_reused() {
         store.current().pages().map(|(_, location)| location.hash).collect();
     assert_eq!(hashes.len(), 1, "identical contents have the same hash");
 
-    let file = disk.open(&Path::new(DIRECTORY).join(PAGES_NAME)).unwrap();
+    let file = disk.open(&Path::new(DIRECTORY).join(PAGES_FILE_NAME)).unwrap();
     for number in 1..40 {
         let before = store.current();
         let mut draft = store.begin_draft().unwrap();
@@ -200,7 +200,7 @@ fn reader_pins_its_generation() {
 
 /// Runs one process lifetime: opens the store, checks it and writes some checkpoints. However it is
 /// interrupted, the next run must find the last finished checkpoint or the one being written.
-fn run_lifetime(disk: &MemoryDisk, finished: &mut u64, checkpoints: u64) -> Result<(), CheckpointError> {
+fn run_session(disk: &MemoryDisk, finished: &mut u64, checkpoints: u64) -> Result<(), CheckpointError> {
     let mut store = open(disk)?;
     let number = verify_generation(&store.current())?;
     assert!(number == *finished || number == *finished + 1, "{number} after {finished}");
@@ -214,65 +214,65 @@ fn run_lifetime(disk: &MemoryDisk, finished: &mut u64, checkpoints: u64) -> Resu
 #[test]
 fn survives_power_loss_at_every_call() {
     let disk = MemoryDisk::new();
-    run_lifetime(&disk, &mut 0, 3).unwrap();
+    run_session(&disk, &mut 0, 3).unwrap();
     for after in 0..disk.call_count() {
         for seed in [after, after + 1000] {
             let disk = MemoryDisk::new();
             let mut finished = 0;
             disk.inject_fault(InjectedFault { call: None, after, effect: InjectedFaultEffect::Halt });
-            assert!(run_lifetime(&disk, &mut finished, 3).is_err());
+            assert!(run_session(&disk, &mut finished, 3).is_err());
             disk.simulate_power_loss(seed);
             disk.inject_fault(InjectedFault {
                 call: None,
                 after: (after * 5 + seed) % 17,
                 effect: InjectedFaultEffect::Halt,
             });
-            let _ = run_lifetime(&disk, &mut finished, 1);
+            let _ = run_session(&disk, &mut finished, 1);
             disk.simulate_power_loss(seed + 7);
-            run_lifetime(&disk, &mut finished, 1)
+            run_session(&disk, &mut finished, 1)
                 .unwrap_or_else(|error| panic!("call {after}, seed {seed}: {error}"));
         }
     }
 }
 
 /// Opens the store twice. The first run writes the initial checkpoints, and the second reads them and continues.
-fn run_two_lifetimes(disk: &MemoryDisk, finished: &mut u64) -> Result<(), CheckpointError> {
-    run_lifetime(disk, finished, 2)?;
-    run_lifetime(disk, finished, 2)
+fn run_two_sessions(disk: &MemoryDisk, finished: &mut u64) -> Result<(), CheckpointError> {
+    run_session(disk, finished, 2)?;
+    run_session(disk, finished, 2)
 }
 
 /// Returns the number of disk calls that those two runs make.
-fn calls_in_two_lifetimes() -> u64 {
+fn disk_calls_in_two_sessions() -> u64 {
     let disk = MemoryDisk::new();
-    run_two_lifetimes(&disk, &mut 0).unwrap();
+    run_two_sessions(&disk, &mut 0).unwrap();
     disk.call_count()
 }
 
 #[test]
 fn survives_kill_at_every_call() {
-    for after in 0..calls_in_two_lifetimes() {
+    for after in 0..disk_calls_in_two_sessions() {
         let disk = MemoryDisk::new();
         let mut finished = 0;
         disk.inject_fault(InjectedFault { call: None, after, effect: InjectedFaultEffect::Halt });
-        assert!(run_two_lifetimes(&disk, &mut finished).is_err());
+        assert!(run_two_sessions(&disk, &mut finished).is_err());
         disk.simulate_process_kill();
-        run_lifetime(&disk, &mut finished, 0).unwrap();
+        run_session(&disk, &mut finished, 0).unwrap();
         // Anything that has been read once is durable from then on.
         disk.simulate_power_loss(after);
-        run_lifetime(&disk, &mut finished, 1).unwrap();
+        run_session(&disk, &mut finished, 1).unwrap();
     }
 }
 
 #[test]
 fn survives_failure_of_every_call() {
-    for after in 0..calls_in_two_lifetimes() {
+    for after in 0..disk_calls_in_two_sessions() {
         for effect in [InjectedFaultEffect::Fail, InjectedFaultEffect::Tear(after)] {
             let disk = MemoryDisk::new();
             let mut finished = 0;
             disk.inject_fault(InjectedFault { call: None, after, effect });
-            let _ = run_two_lifetimes(&disk, &mut finished);
+            let _ = run_two_sessions(&disk, &mut finished);
             disk.simulate_power_loss(after);
-            run_lifetime(&disk, &mut finished, 1)
+            run_session(&disk, &mut finished, 1)
                 .unwrap_or_else(|error| panic!("{effect:?} at {after}: {error}"));
         }
     }
@@ -363,7 +363,7 @@ fn corrupt_page_is_reported_and_previous_generation_is_intact() {
     let current = store.current();
     let (_, location) = current.pages().find(|(page, _)| *page == id).unwrap();
     let offset = location.offset() + location.bytes as u64 / 2;
-    assert!(disk.flip_bit(&Path::new(DIRECTORY).join(PAGES_NAME), offset, 3));
+    assert!(disk.flip_bit(&Path::new(DIRECTORY).join(PAGES_FILE_NAME), offset, 3));
     drop(store);
     let text = verify_generation(&open(&disk).unwrap().current()).unwrap_err().to_string();
     assert!(
@@ -405,7 +405,7 @@ fn corrupt_manifest_is_reported() {
 fn missing_or_truncated_page_file_is_detected_on_open() {
     let disk = MemoryDisk::new();
     write(&mut open(&disk).unwrap()).unwrap();
-    let path = Path::new(DIRECTORY).join(PAGES_NAME);
+    let path = Path::new(DIRECTORY).join(PAGES_FILE_NAME);
     disk.remove(&path).unwrap();
     let error = open(&disk).err().unwrap();
     assert_eq!(
@@ -445,7 +445,7 @@ fn uncompressed_layout_matches_first_release() {
         draft.finish(b"").unwrap();
         let bytes = manifest(&store);
         assert_eq!(bytes[8], 1, "the format version that the first release supports");
-        let file = disk.open(&Path::new(DIRECTORY).join(PAGES_NAME)).unwrap();
+        let file = disk.open(&Path::new(DIRECTORY).join(PAGES_FILE_NAME)).unwrap();
         for (index, item) in bytes[64..].as_chunks::<32>().0.iter().enumerate() {
             let slot = u32::from_le_bytes(*item[24..].first_chunk().unwrap());
             let mut page = vec![0; PAGE_BYTES];
@@ -468,7 +468,7 @@ fn uncompressed_layout_matches_first_release() {
 
 /// There are enough pages for read-ahead, and runs with and without pages that need a buffer.
 #[test]
-fn column_pages_are_read_back_beside_others_and_raise_the_format_version() {
+fn column_packed_pages_round_trip_and_raise_the_format_version() {
     let disk = MemoryDisk::new();
     let accounts = fen_book::snapshot::Table::Accounts.number();
     let is_random = |id: PageId| id.page % 100 == 99;

@@ -78,7 +78,7 @@ fn reserved_space_reads_as_zeros_and_never_shrinks() {
 }
 
 #[test]
-fn names_are_listed_renamed_and_removed() {
+fn files_are_listed_renamed_and_removed() {
     on_every_disk(|disk| {
         let directory = Path::new("outer/inner");
         assert_eq!(disk.list(directory).err().unwrap().kind(), ErrorKind::NotFound);

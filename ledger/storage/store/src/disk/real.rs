@@ -18,7 +18,7 @@ use std::sync::{Arc, OnceLock};
 use thiserror::Error;
 
 /// The lock file that marks a directory as in use. It contains the holder's process id, for operators.
-const LOCK_NAME: &str = "LOCK";
+const LOCK_FILE_NAME: &str = "LOCK";
 
 /// An error from opening a directory.
 #[derive(Debug, Error)]
@@ -94,12 +94,12 @@ impl RealDisk {
             .write(true)
             .create(true)
             .truncate(false)
-            .open(directory.join(LOCK_NAME))
+            .open(directory.join(LOCK_FILE_NAME))
             .map_err(error)?;
         match rustix::fs::flock(&lock, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => {}
             Err(rustix::io::Errno::WOULDBLOCK) => {
-                let holder = fs::read_to_string(directory.join(LOCK_NAME)).unwrap_or_default();
+                let holder = fs::read_to_string(directory.join(LOCK_FILE_NAME)).unwrap_or_default();
                 let holder = match holder.trim() {
                     "" => "unknown".to_owned(),
                     id => id.to_owned(),
@@ -122,8 +122,8 @@ impl RealDisk {
 
     /// Returns the id of the process that last opened a directory, whether or not it still holds the lock.
     /// Useful when waiting for another process.
-    pub fn last_holder(directory: &Path) -> Option<u32> {
-        fs::read_to_string(directory.join(LOCK_NAME)).ok()?.trim().parse().ok()
+    pub fn last_lock_holder_pid(directory: &Path) -> Option<u32> {
+        fs::read_to_string(directory.join(LOCK_FILE_NAME)).ok()?.trim().parse().ok()
     }
 
     /// Returns the directory's absolute path.

@@ -9,12 +9,12 @@ use crate::segment::{high_half, usize_to_u32};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The number of bits per key.
-const KEY_BITS: u64 = 12;
+const BLOOM_BITS_PER_KEY: u64 = 12;
 /// The size of a line, in bytes.
-pub(crate) const LINE_BYTES: usize = 64;
+pub(crate) const CACHE_LINE_BYTES: usize = 64;
 
 /// The number of lines prefetched together. They stay in the L1 cache until they are tested.
-const PREFETCH_GROUP: usize = 128;
+const CACHE_LINES_PER_PREFETCH: usize = 128;
 
 /// One cache line.
 #[derive(Clone, Copy, Default, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -23,7 +23,7 @@ struct FilterCacheLine {
     words: [u64; 8],
 }
 
-const _: () = assert!(size_of::<FilterCacheLine>() == LINE_BYTES);
+const _: () = assert!(size_of::<FilterCacheLine>() == CACHE_LINE_BYTES);
 
 /// A blocked Bloom filter. See the module documentation.
 pub(crate) struct RunBloomFilter {
@@ -39,7 +39,7 @@ fn bit_positions(fingerprint: u64) -> u64 {
 }
 
 #[inline]
-fn line_bits(fingerprint: u64) -> FilterCacheLine {
+fn cache_line_mask(fingerprint: u64) -> FilterCacheLine {
     let bits = bit_positions(fingerprint);
     let mut line = FilterCacheLine::default();
     for (index, word) in (0u32..).zip(&mut line.words) {
@@ -63,7 +63,7 @@ impl RunBloomFilter {
         bytes: usize,
         read: impl FnOnce(&mut [u8]) -> Result<(), E>,
     ) -> Result<Self, E> {
-        let mut filter = Self::zeroed(bytes / LINE_BYTES);
+        let mut filter = Self::zeroed(bytes / CACHE_LINE_BYTES);
         read(filter.lines.as_mut_slice().as_mut_bytes())?;
         Ok(filter)
     }
@@ -76,7 +76,7 @@ impl RunBloomFilter {
     /// Returns the line index of a fingerprint. It increases with the fingerprint, so a run, which is written
     /// in fingerprint order, fills its filter sequentially.
     #[inline]
-    fn line_index(&self, fingerprint: u64) -> usize {
+    fn cache_line_index(&self, fingerprint: u64) -> usize {
         let choice = fingerprint << (64 - FINGERPRINT_BITS);
         let count = u64::from(usize_to_u32(self.lines.len()));
         usize::try_from(high_half(u128::from(choice) * u128::from(count))).unwrap_or(0)
@@ -85,8 +85,10 @@ impl RunBloomFilter {
     /// Adds a fingerprint.
     #[inline]
     pub(crate) fn insert(&mut self, fingerprint: u64) {
-        let line_index = self.line_index(fingerprint);
-        for (word, bit) in self.lines[line_index].words.iter_mut().zip(line_bits(fingerprint).words) {
+        let cache_line_index = self.cache_line_index(fingerprint);
+        for (word, bit) in
+            self.lines[cache_line_index].words.iter_mut().zip(cache_line_mask(fingerprint).words)
+        {
             *word |= bit;
         }
     }
@@ -94,12 +96,12 @@ impl RunBloomFilter {
     /// Returns whether a fingerprint may have been added. `false` is definitive.
     #[inline]
     pub(crate) fn may_contain(&self, fingerprint: u64) -> bool {
-        let line = &self.lines[self.line_index(fingerprint)];
+        let line = &self.lines[self.cache_line_index(fingerprint)];
         // Test all eight words without branching, since most probes fail at an unpredictable word.
         let missing = line
             .words
             .iter()
-            .zip(line_bits(fingerprint).words)
+            .zip(cache_line_mask(fingerprint).words)
             .fold(0, |missing, (word, bit)| missing | (!word & bit));
         missing == 0
     }
@@ -109,11 +111,11 @@ impl RunBloomFilter {
     /// A group's lines are prefetched before any is tested, so that the memory accesses overlap.
     pub(crate) fn retain_candidates(&self, keys: &[IndexKey], indices: &mut Vec<usize>) {
         let mut retained = 0;
-        for begin in (0..indices.len()).step_by(PREFETCH_GROUP) {
-            let end = indices.len().min(begin + PREFETCH_GROUP);
+        for begin in (0..indices.len()).step_by(CACHE_LINES_PER_PREFETCH) {
+            let end = indices.len().min(begin + CACHE_LINES_PER_PREFETCH);
             let group = indices[begin..end].iter();
-            let lines =
-                group.map(|key_index| self.lines[self.line_index(keys[*key_index].fingerprint())].words[0]);
+            let lines = group
+                .map(|key_index| self.lines[self.cache_line_index(keys[*key_index].fingerprint())].words[0]);
             core::hint::black_box(lines.fold(0, |seen, word| seen ^ word));
             for position in begin..end {
                 // Avoid a branch, since it is unpredictable whether a key passes.
@@ -127,7 +129,7 @@ impl RunBloomFilter {
 
 /// Returns the number of lines for `count` keys.
 pub(crate) fn cache_lines_for_keys(count: u64) -> usize {
-    usize::try_from((count * KEY_BITS).div_ceil(512)).unwrap_or(usize::MAX).max(1)
+    usize::try_from((count * BLOOM_BITS_PER_KEY).div_ceil(512)).unwrap_or(usize::MAX).max(1)
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ pub(crate) fn next_merge_group(
 /// id costs one probe instead of eight. The filter exists only in memory and is dropped with the runs.
 /// Returns whether there was such a group. Runs of time-ordered ids get no filter, since it would never be
 /// probed.
-pub(crate) fn share_filter(runs: &[Arc<JournalIndexRun>]) -> Result<bool, JournalError> {
+pub(crate) fn build_shared_filter(runs: &[Arc<JournalIndexRun>]) -> Result<bool, JournalError> {
     let needs_filter = |group: &&[Arc<JournalIndexRun>]| {
         group.iter().any(|run| run.segment_count() == 1 && run.shared_filter().is_none())
             && group.first().zip(group.last()).is_some_and(|(first, last)| first.has_overlapping_ids(last))

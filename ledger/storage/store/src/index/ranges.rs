@@ -9,7 +9,7 @@
 use super::filter::RunBloomFilter;
 use super::key::{IndexKey, KeyKind};
 use crate::segment::{
-    BLOCK_RECORDS, BLOCKS_PER_SEGMENT, ByteCursor, MalformedError, first_record, put_varint, usize_to_u32,
+    BLOCKS_PER_SEGMENT, ByteCursor, MalformedError, RECORDS_PER_BLOCK, first_record, put_varint, usize_to_u32,
 };
 use fen_book::{RecordNumber, TransferId};
 use std::collections::{BTreeMap, VecDeque};
@@ -17,9 +17,9 @@ use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 /// The most blocks in a range. A lookup reads all of them.
-pub(super) const RANGE_BLOCKS_MAX: u32 = 4;
+pub(super) const BLOCKS_PER_ID_RANGE_MAX: u32 = 4;
 
-/// The most filters in a [`RangeFilters`]: 192 MiB.
+/// The most filters in a [`IdRangeFilterCache`]: 192 MiB.
 const CACHED_FILTERS_MAX: usize = 1 << 17;
 
 /// Adjacent blocks of one segment whose ids strictly ascend from `first` to `last`.
@@ -38,7 +38,7 @@ impl IdRange {
     }
 
     pub(crate) fn first_record_number(&self) -> RecordNumber {
-        let position = self.first_block * usize_to_u32(BLOCK_RECORDS);
+        let position = self.first_block * usize_to_u32(RECORDS_PER_BLOCK);
         RecordNumber::new(first_record(self.segment).get() + u64::from(position))
     }
 }
@@ -86,8 +86,8 @@ impl IdRanges {
         let mut ranges: Vec<IdRange> = Vec::new();
         while !cursor.is_at_end() {
             let malformed = cursor.malformed_error();
-            let first = cursor.wide_varint()?;
-            let last = first.checked_add(cursor.wide_varint()?).ok_or(malformed)?;
+            let first = cursor.read_varint_u128()?;
+            let last = first.checked_add(cursor.read_varint_u128()?).ok_or(malformed)?;
             let range = IdRange {
                 first: TransferId::new(first),
                 last: TransferId::new(last),
@@ -110,15 +110,15 @@ impl IdRanges {
 /// The filters of the ranges in which an absent id was searched, oldest evicted first. Without them, a client that
 /// later uses the ids between those of a sorted batch would cause block reads for every new id.
 #[derive(Default)]
-pub(crate) struct RangeFilters {
-    filters: BTreeMap<IdRange, Arc<RangeFilter>>,
+pub(crate) struct IdRangeFilterCache {
+    filters: BTreeMap<IdRange, Arc<IdRangeFilter>>,
     order: VecDeque<IdRange>,
 }
 
 /// A filter of the ids in one range.
-pub(crate) struct RangeFilter(RunBloomFilter);
+pub(crate) struct IdRangeFilter(RunBloomFilter);
 
-impl RangeFilter {
+impl IdRangeFilter {
     pub(crate) fn from_ids(ids: &[TransferId]) -> Self {
         let mut filter = RunBloomFilter::sized_for_keys(u64::from(usize_to_u32(ids.len())));
         for id in ids {
@@ -132,12 +132,12 @@ impl RangeFilter {
     }
 }
 
-impl RangeFilters {
-    pub(crate) fn get(&self, range: &IdRange) -> Option<Arc<RangeFilter>> {
+impl IdRangeFilterCache {
+    pub(crate) fn get(&self, range: &IdRange) -> Option<Arc<IdRangeFilter>> {
         self.filters.get(range).cloned()
     }
 
-    pub(crate) fn insert(&mut self, range: IdRange, filter: RangeFilter) {
+    pub(crate) fn insert(&mut self, range: IdRange, filter: IdRangeFilter) {
         if self.filters.insert(range, Arc::new(filter)).is_none() {
             self.order.push_back(range);
         }

@@ -11,7 +11,7 @@
 //!
 //! As in a segment, every section has a crc32c over its position and bytes.
 
-use super::filter::{LINE_BYTES, RunBloomFilter};
+use super::filter::{CACHE_LINE_BYTES, RunBloomFilter};
 use super::key::{IndexKey, KeyKind};
 use super::ranges::IdRanges;
 use super::spans::{IdSpans, IdSpansByRole};
@@ -34,9 +34,9 @@ const MAGIC: [u8; 8] = *b"FEN-RUNS";
 const HEADER_BYTES: u64 = 16;
 pub(super) const TRAILER_BYTES: usize = 40;
 /// The number of entries per block.
-pub(crate) const BLOCK_ENTRIES: usize = 256;
+pub(crate) const ENTRIES_PER_BLOCK: usize = 256;
 /// The amount of completed blocks to buffer before writing.
-const WRITE_BYTES: usize = 1 << 20;
+const WRITE_BUFFER_BYTES: usize = 1 << 20;
 
 /// Returns the file name of a run from its first and last segment, such as `00000008-00000015.run`.
 pub(crate) fn run_name(segments: &RangeInclusive<u32>) -> String {
@@ -94,11 +94,11 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
     pub(crate) fn new(metadata: RunMetadata, write: W) -> Self {
         let first = *metadata.segments.start();
         let filter = RunBloomFilter::sized_for_keys(metadata.entries);
-        let mut buffer = Vec::with_capacity(2 * WRITE_BYTES);
+        let mut buffer = Vec::with_capacity(2 * WRITE_BUFFER_BYTES);
         buffer.extend_from_slice(&MAGIC);
         buffer.extend_from_slice(&FORMAT_VERSION.to_le_bytes());
         buffer.extend_from_slice(&first.to_le_bytes());
-        let pending_entries = Vec::with_capacity(BLOCK_ENTRIES);
+        let pending_entries = Vec::with_capacity(ENTRIES_PER_BLOCK);
         Self {
             metadata,
             write,
@@ -130,7 +130,7 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
     pub(crate) fn add_entry(&mut self, entry: RunEntry) -> Result<(), E> {
         self.filter.insert(entry.0);
         self.pending_entries.push(entry);
-        if self.pending_entries.len() == BLOCK_ENTRIES { self.write_block() } else { Ok(()) }
+        if self.pending_entries.len() == ENTRIES_PER_BLOCK { self.write_block() } else { Ok(()) }
     }
 
     fn write_block(&mut self) -> Result<(), E> {
@@ -149,7 +149,7 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
             &mut self.buffer,
         );
         self.block_ends.push(self.end_offset());
-        if self.buffer.len() >= WRITE_BYTES { self.flush() } else { Ok(()) }
+        if self.buffer.len() >= WRITE_BUFFER_BYTES { self.flush() } else { Ok(()) }
     }
 
     /// Writes the last block, the filter, the directory and the trailer.
@@ -163,13 +163,13 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         let start = self.written;
         put_varint(u128::from(*self.metadata.segments.end()), &mut self.buffer);
         put_varint(u128::from(self.metadata.entries), &mut self.buffer);
-        self.metadata.spans.encode_overall(&mut self.buffer);
+        self.metadata.spans.encode_overall_spans(&mut self.buffer);
         for (block_ends, first_fingerprints) in
-            self.block_ends.chunks(BLOCK_ENTRIES).zip(self.first_fingerprints.chunks(BLOCK_ENTRIES))
+            self.block_ends.chunks(ENTRIES_PER_BLOCK).zip(self.first_fingerprints.chunks(ENTRIES_PER_BLOCK))
         {
             encode_columns(&[block_ends, first_fingerprints], &mut self.buffer);
         }
-        self.metadata.spans.encode_classes(&mut self.buffer);
+        self.metadata.spans.encode_spans_by_class(&mut self.buffer);
         self.metadata.ranges.encode(&mut self.buffer);
         seal(FileSection::Directory, first, 0, &mut self.buffer);
         let length = u64::from(usize_to_u32(self.buffer.len()));
@@ -297,7 +297,7 @@ impl JournalIndexRun {
         self.metadata.spans.for_role(key.kind()).contains(key.id())
     }
 
-    fn section_file(&self) -> SectionReadContext<'_> {
+    fn section_read_context(&self) -> SectionReadContext<'_> {
         SectionReadContext { file: &*self.file, path: &self.path, number: *self.metadata.segments.start() }
     }
 
@@ -308,9 +308,9 @@ impl JournalIndexRun {
 
     fn read_filter(&self) -> Result<RunBloomFilter, JournalError> {
         let bytes = usize::try_from(self.filter_bytes()).unwrap_or(0);
-        let source = self.section_file();
+        let source = self.section_read_context();
         let read = |out: &mut [u8]| source.read_into(FileSection::Filter, self.filter_range.start, out);
-        RunBloomFilter::read_with(bytes / LINE_BYTES * LINE_BYTES, read)
+        RunBloomFilter::read_with(bytes / CACHE_LINE_BYTES * CACHE_LINE_BYTES, read)
     }
 
     /// Returns the filter, loading it unless it is in memory.
@@ -343,11 +343,11 @@ impl JournalIndexRun {
         let index = u32_to_usize(number);
         let start = index.checked_sub(1).map_or(HEADER_BYTES, |before| self.block_ends[before]);
         let range = start..self.block_ends[index];
-        let source = self.section_file();
+        let source = self.section_read_context();
         let body = source.read(section, &range)?;
-        let capacity = self.block_ends.len() * BLOCK_ENTRIES;
+        let capacity = self.block_ends.len() * ENTRIES_PER_BLOCK;
         let entries = usize::try_from(self.metadata.entries).unwrap_or(capacity);
-        let count = entries.saturating_sub(index * BLOCK_ENTRIES).min(BLOCK_ENTRIES);
+        let count = entries.saturating_sub(index * ENTRIES_PER_BLOCK).min(ENTRIES_PER_BLOCK);
         let columns =
             SectionColumns::parse(&mut ByteCursor::new(body.bytes(), body.unpadded_length()), count)
                 .map_err(|malformed| source.malformed_error(section, range.start, malformed))?;
@@ -356,12 +356,20 @@ impl JournalIndexRun {
 
     /// Returns the error for a file whose segments do not match its name.
     pub(crate) fn name_mismatch_error(&self) -> JournalError {
-        self.section_file().corruption_error(FileSection::Frame, 0, "its segments do not match its name")
+        self.section_read_context().corruption_error(
+            FileSection::Frame,
+            0,
+            "its segments do not match its name",
+        )
     }
 
     /// Returns the error for a block whose entries are not sorted.
     pub(crate) fn out_of_order_error(&self, number: u32) -> JournalError {
-        self.section_file().corruption_error(FileSection::Block(number), 0, "its entries are out of order")
+        self.section_read_context().corruption_error(
+            FileSection::Block(number),
+            0,
+            "its entries are out of order",
+        )
     }
 
     /// Calls the callback with every record number stored under the key's fingerprint.
@@ -412,7 +420,7 @@ impl RunBlock {
 
     /// Appends all entries, adding `base` to each record number.
     pub(super) fn append_entries_to(&self, base: u64, entries: &mut Vec<RunEntry>) {
-        let (mut fingerprints, mut numbers) = ([0; BLOCK_ENTRIES], [0; BLOCK_ENTRIES]);
+        let (mut fingerprints, mut numbers) = ([0; ENTRIES_PER_BLOCK], [0; ENTRIES_PER_BLOCK]);
         let (fingerprints, numbers) = (&mut fingerprints[..self.count], &mut numbers[..self.count]);
         self.columns.column(0).fill(self.body.bytes(), fingerprints);
         self.columns.column(1).fill(self.body.bytes(), numbers);
@@ -443,22 +451,22 @@ fn parse_directory(
     let begin = cursor.malformed_error();
     let last = u32::try_from(cursor.read_varint()?).map_err(|_| begin)?;
     let entries = cursor.read_varint()?;
-    let overall = IdSpansByRole::decode_overall(cursor)?;
+    let overall = IdSpansByRole::decode_overall_spans(cursor)?;
     // A record has at most two entries.
     let records = u64::from(last.checked_sub(first).ok_or(begin)?).saturating_add(1) << 16;
     if entries > 2 * records {
         return Err(begin);
     }
     let blocks =
-        usize::try_from(entries.div_ceil(u64::from(usize_to_u32(BLOCK_ENTRIES)))).map_err(|_| begin)?;
+        usize::try_from(entries.div_ceil(u64::from(usize_to_u32(ENTRIES_PER_BLOCK)))).map_err(|_| begin)?;
     let (mut block_ends, mut first_fingerprints) = (Vec::new(), Vec::new());
-    for group in (0..blocks).step_by(BLOCK_ENTRIES) {
-        let rows = (blocks - group).min(BLOCK_ENTRIES);
+    for group in (0..blocks).step_by(ENTRIES_PER_BLOCK) {
+        let rows = (blocks - group).min(ENTRIES_PER_BLOCK);
         let columns: SectionColumns<2> = SectionColumns::parse(cursor, rows)?;
         block_ends.extend((0..rows).map(|row| columns.get(bytes, 0, row)));
         first_fingerprints.extend((0..rows).map(|row| columns.get(bytes, 1, row)));
     }
-    let spans = if cursor.is_at_end() { overall } else { IdSpansByRole::decode_classes(cursor)? };
+    let spans = if cursor.is_at_end() { overall } else { IdSpansByRole::decode_spans_by_class(cursor)? };
     let ranges = IdRanges::decode(cursor, &(first..=last))?;
     Ok((RunMetadata { segments: first..=last, entries, spans, ranges }, block_ends, first_fingerprints))
 }

@@ -1,11 +1,11 @@
 //! Collects the keys of one segment's records and encodes them as its run.
 
 use super::key::{FINGERPRINT_BITS, IndexKey, KeyKind};
-use super::ranges::{IdRange, IdRanges, RANGE_BLOCKS_MAX};
+use super::ranges::{BLOCKS_PER_ID_RANGE_MAX, IdRange, IdRanges};
 use super::run::{JournalIndexRun, RunMetadata, RunWriter};
 use super::spans::IdSpansByRole;
 use crate::hash_sort::sort_hashes;
-use crate::segment::{BLOCK_RECORDS, usize_to_u32};
+use crate::segment::{RECORDS_PER_BLOCK, usize_to_u32};
 use fen_book::{CHUNK_RECORDS, Transfer, TransferId};
 use std::sync::Arc;
 
@@ -50,7 +50,7 @@ impl SegmentEntries {
         records: &[Transfer],
         other_runs: Option<&[Arc<JournalIndexRun>]>,
     ) {
-        let block = first / usize_to_u32(BLOCK_RECORDS);
+        let block = first / usize_to_u32(RECORDS_PER_BLOCK);
         let is_in_range = other_runs.is_some_and(|runs| self.try_add_range(block, records, runs));
         for (position, record) in (first..).zip(records) {
             let id = if is_in_range { TransferId::ZERO } else { record.id };
@@ -72,7 +72,7 @@ impl SegmentEntries {
         };
         let extends = |open: &&mut IdRange| {
             open.blocks().end == block
-                && open.block_count < RANGE_BLOCKS_MAX
+                && open.block_count < BLOCKS_PER_ID_RANGE_MAX
                 && open.last < first
                 && is_free(&self.ranges, open.last)
         };

@@ -12,7 +12,7 @@ use crate::segment::{ByteCursor, MalformedError, ValueSpan, put_varint, u32_to_u
 use fen_book::TransferId;
 
 /// The number of bit lengths in a class.
-const CLASS_BITS: u32 = 8;
+const BIT_LENGTHS_PER_ID_CLASS: u32 = 8;
 const ID_CLASS_COUNT: usize = 17;
 
 type IdSpan = Option<ValueSpan<TransferId>>;
@@ -22,13 +22,13 @@ type IdSpan = Option<ValueSpan<TransferId>>;
 pub(crate) struct IdSpans([IdSpan; ID_CLASS_COUNT]);
 
 #[inline]
-fn id_class(id: TransferId) -> usize {
-    u32_to_usize((u128::BITS - id.get().leading_zeros()) / CLASS_BITS)
+fn id_length_class(id: TransferId) -> usize {
+    u32_to_usize((u128::BITS - id.get().leading_zeros()) / BIT_LENGTHS_PER_ID_CLASS)
 }
 
 /// Returns the lowest id of a class, or `None` after the last class.
 fn first_id_of_class(class: u32) -> Option<u128> {
-    (class * CLASS_BITS).checked_sub(1).map_or(Some(0), |bits| 1_u128.checked_shl(bits))
+    (class * BIT_LENGTHS_PER_ID_CLASS).checked_sub(1).map_or(Some(0), |bits| 1_u128.checked_shl(bits))
 }
 
 impl IdSpans {
@@ -51,13 +51,13 @@ impl IdSpans {
 
     #[inline]
     pub(crate) fn add(&mut self, id: TransferId) {
-        let span = self.0[id_class(id)].get_or_insert(ValueSpan { min: id, max: id });
+        let span = self.0[id_length_class(id)].get_or_insert(ValueSpan { min: id, max: id });
         *span = ValueSpan { min: span.min.min(id), max: span.max.max(id) };
     }
 
     #[inline]
     pub(crate) fn contains(&self, id: TransferId) -> bool {
-        self.0[id_class(id)].is_some_and(|span| span.min <= id && id <= span.max)
+        self.0[id_length_class(id)].is_some_and(|span| span.min <= id && id <= span.max)
     }
 
     /// Returns whether an id may be in both sets.
@@ -108,7 +108,7 @@ impl IdSpansByRole {
         self.0.iter().zip(&other.0).any(|(one, other)| one.intersects(other))
     }
 
-    pub(crate) fn encode_overall(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode_overall_spans(&self, out: &mut Vec<u8>) {
         for spans in &self.0 {
             let span = spans.bounds().next().zip(spans.bounds().last());
             out.push(u8::from(span.is_some()));
@@ -119,11 +119,11 @@ impl IdSpansByRole {
         }
     }
 
-    pub(crate) fn decode_overall(cursor: &mut ByteCursor<'_>) -> Result<Self, MalformedError> {
+    pub(crate) fn decode_overall_spans(cursor: &mut ByteCursor<'_>) -> Result<Self, MalformedError> {
         let mut all = Self::default();
         for spans in &mut all.0 {
             if cursor.read_byte()? != 0 {
-                let (min, max) = (cursor.wide_varint()?, cursor.wide_varint()?);
+                let (min, max) = (cursor.read_varint_u128()?, cursor.read_varint_u128()?);
                 *spans = IdSpans::covering_ranges(Some(ValueSpan {
                     min: TransferId::new(min),
                     max: TransferId::new(max),
@@ -133,18 +133,18 @@ impl IdSpansByRole {
         Ok(all)
     }
 
-    pub(crate) fn encode_classes(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode_spans_by_class(&self, out: &mut Vec<u8>) {
         for spans in &self.0 {
             out.push(u8::try_from(spans.bounds().count()).unwrap_or(u8::MAX));
             spans.bounds().for_each(|id| put_varint(id.get(), out));
         }
     }
 
-    pub(crate) fn decode_classes(cursor: &mut ByteCursor<'_>) -> Result<Self, MalformedError> {
+    pub(crate) fn decode_spans_by_class(cursor: &mut ByteCursor<'_>) -> Result<Self, MalformedError> {
         let mut all = Self::default();
         for spans in &mut all.0 {
             for _ in 0..cursor.read_byte()? {
-                spans.add(TransferId::new(cursor.wide_varint()?));
+                spans.add(TransferId::new(cursor.read_varint_u128()?));
             }
         }
         Ok(all)
@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn overall_range_of_an_earlier_release_excludes_no_id_within_it() {
+    fn legacy_overall_id_span_contains_every_id_within_it() {
         let ids: Vec<TransferId> =
             (0..128).flat_map(|bit| [1_u128 << bit, u128::MAX >> bit]).map(TransferId::new).collect();
         for (min, max) in [(1, u128::MAX), (200, 1 << 90), (1 << 127, u128::MAX - 1), (7, 7)] {

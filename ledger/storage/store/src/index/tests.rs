@@ -97,17 +97,17 @@ fn shared_filter_does_not_change_results() {
     let disk = MemoryDisk::new();
     let runs: Vec<Arc<JournalIndexRun>> = (0..17).map(|segment| segment_run(&disk, segment)).collect();
     for sharing in [8, 16] {
-        assert!(share_filter(&runs).unwrap());
+        assert!(build_shared_filter(&runs).unwrap());
         assert_eq!(runs.iter().filter(|run| run.shared_filter().is_some()).count(), sharing);
         assert_keys_are_found(&runs, 0..17);
     }
-    assert!(!share_filter(&runs).unwrap());
+    assert!(!build_shared_filter(&runs).unwrap());
     // One run was rebuilt. It gets a new filter, and the others keep theirs.
     let mut repaired = runs.clone();
     repaired[3] = segment_run(&MemoryDisk::new(), 3);
     assert_keys_are_found(&repaired, 0..17);
-    assert!(share_filter(&repaired).unwrap());
-    assert!(!share_filter(&repaired).unwrap());
+    assert!(build_shared_filter(&repaired).unwrap());
+    assert!(!build_shared_filter(&repaired).unwrap());
     assert_keys_are_found(&repaired, 0..17);
 }
 
@@ -121,14 +121,22 @@ fn runs_beyond_the_filter_budget_give_the_same_candidates() {
     let filters: Vec<_> = runs.iter().map(|run| Arc::downgrade(&run.load_filter().unwrap())).collect();
     let mut found = Vec::new();
     let collect = |index, number: RecordNumber| found.push((index, number.get()));
-    candidates_within(runs[2].filter_bytes(), &runs, KeyKind::Id, &ids, RecordNumber::MAX, collect).unwrap();
+    candidates_with_filter_budget(
+        runs[2].filter_bytes(),
+        &runs,
+        KeyKind::Id,
+        &ids,
+        RecordNumber::MAX,
+        collect,
+    )
+    .unwrap();
     found.sort_unstable();
     assert_eq!(found, expected);
     assert_eq!(filters.iter().map(std::sync::Weak::strong_count).collect::<Vec<_>>(), [0, 0, 1]);
 }
 
 #[test]
-fn posting_by_the_bank_does_not_make_a_run_relevant_to_later_ids() {
+fn system_transfer_ids_do_not_widen_the_id_range_of_a_run() {
     let (disk, bank) = (MemoryDisk::new(), u128::MAX << 64);
     let runs: Vec<Arc<JournalIndexRun>> = (0..8_u32)
         .map(|segment| {

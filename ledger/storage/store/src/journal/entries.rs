@@ -3,7 +3,7 @@
 //!
 //! Newest first, the iterator follows the chain as far as requested and undoes each entry to get the earlier
 //! balances. An opening balance is the account's balance after its previous entry. Oldest first, it probes
-//! consecutive segments while they contain the account. After [`PROBES_MAX`] consecutive misses, it follows
+//! consecutive segments while they contain the account. After [`SEGMENT_PROBES_MAX`] consecutive misses, it follows
 //! the chain down to that point and traverses it in reverse. Either direction can start anywhere. For an
 //! account that is in most segments, nothing between the newest segment and the first requested one is read.
 //! For an account that is in few, only its own segments are read.
@@ -20,12 +20,12 @@ mod context;
 mod visit;
 
 use super::{FoundRecord, Journal, JournalError};
-use crate::segment::{BLOCK_RECORDS, usize_to_u32};
-use context::{BalanceTracking, PROBES_MAX, SegmentHit, WalkContext};
+use crate::segment::{RECORDS_PER_BLOCK, usize_to_u32};
+use context::{BalanceTracking, EntryScanContext, SEGMENT_PROBES_MAX, SegmentWithAccount};
 use fen_book::{AccountFilter, AccountSlot, Balances, RecordNumber};
 use std::collections::VecDeque;
 use std::ops::Range;
-use visit::{EntryWithBalances, SegmentVisit, apply_leading_rows, balances_before};
+use visit::{EntryWithBalances, SegmentEntryCursor, apply_leading_rows, balances_before};
 
 pub(super) use visit::is_transfer;
 
@@ -39,7 +39,7 @@ const PARALLEL_SEGMENTS_MIN: usize = 8;
 const PARALLEL_SEGMENTS_MAX: usize = 64;
 
 /// The strategy for finding the next segment.
-enum SegmentSearch {
+enum SegmentSearchStrategy {
     /// Newest first, not started yet: begin at the newest requested segment.
     Start,
     /// Newest first: follow the chain from this segment.
@@ -81,13 +81,13 @@ impl EntriesQuery {
     }
 }
 
-struct EntriesWalk<'a> {
-    context: WalkContext<'a>,
+struct AccountEntryIter<'a> {
+    context: EntryScanContext<'a>,
     remaining: u32,
     expected_count: u32,
-    route: SegmentSearch,
+    route: SegmentSearchStrategy,
     /// The segments reached so far, next one first, or the error to return in place of one.
-    visits: VecDeque<Result<SegmentVisit, JournalError>>,
+    visits: VecDeque<Result<SegmentEntryCursor, JournalError>>,
     /// Entries returned from the current segment.
     returned: u32,
     /// Entries returned from the previous segment. Initially larger than any request.
@@ -96,14 +96,14 @@ struct EntriesWalk<'a> {
     carried_balances: Option<Balances>,
 }
 
-impl<'a> EntriesWalk<'a> {
+impl<'a> AccountEntryIter<'a> {
     fn new(journal: &'a Journal, query: EntriesQuery, tracking: BalanceTracking) -> Self {
         let (remaining, expected_count) = (query.filter.limit, query.expected_count);
-        let context = WalkContext::new(journal, query, tracking);
+        let context = EntryScanContext::new(journal, query, tracking);
         let route = if context.query.filter.reversed {
-            SegmentSearch::Start
+            SegmentSearchStrategy::Start
         } else {
-            SegmentSearch::Probe(context.segments.start, 0)
+            SegmentSearchStrategy::Probe(context.segments.start, 0)
         };
         Self {
             context,
@@ -118,34 +118,37 @@ impl<'a> EntriesWalk<'a> {
     }
 
     /// Returns the next segment to visit, or the error in its place.
-    fn next_segment(&mut self) -> Option<SegmentHit> {
+    fn next_segment(&mut self) -> Option<SegmentWithAccount> {
         loop {
             match &mut self.route {
-                SegmentSearch::Start => self.route = SegmentSearch::Chain(self.context.chain_start()),
-                SegmentSearch::Chain(segment) => {
+                SegmentSearchStrategy::Start => {
+                    self.route = SegmentSearchStrategy::Chain(self.context.segment_chain_start())
+                }
+                SegmentSearchStrategy::Chain(segment) => {
                     let from = segment.take();
                     let (next, found) =
                         self.context.follow_segment_chain(from, self.context.segments.start)?;
-                    self.route = SegmentSearch::Chain(next);
+                    self.route = SegmentSearchStrategy::Chain(next);
                     return Some(found);
                 }
-                SegmentSearch::Probe(segment, misses) => {
+                SegmentSearchStrategy::Probe(segment, misses) => {
                     let (number, misses) = (*segment, *misses);
                     if number >= self.context.segments.end {
                         return None;
                     }
-                    if misses == PROBES_MAX {
-                        self.route = SegmentSearch::Collected(self.context.collect_chain(number));
+                    if misses == SEGMENT_PROBES_MAX {
+                        self.route =
+                            SegmentSearchStrategy::Collected(self.context.collect_segment_chain(number));
                         continue;
                     }
                     let found = self.context.probe_segment(number).transpose();
                     let missed = if found.is_none() { misses + 1 } else { 0 };
-                    self.route = SegmentSearch::Probe(number + 1, missed);
+                    self.route = SegmentSearchStrategy::Probe(number + 1, missed);
                     if found.is_some() {
                         return found;
                     }
                 }
-                SegmentSearch::Collected(numbers) => {
+                SegmentSearchStrategy::Collected(numbers) => {
                     let number = match numbers.pop()? {
                         Ok(number) => number,
                         Err(error) => return Some(Err(error)),
@@ -163,9 +166,12 @@ impl<'a> EntriesWalk<'a> {
     fn queue_next_segment(&mut self) -> bool {
         let Some(hit) = self.next_segment() else { return false };
         let visit = match hit {
-            Ok((reader, account)) => {
-                Ok(SegmentVisit::start_segment(&self.context, reader, account, &mut self.carried_balances))
-            }
+            Ok((reader, account)) => Ok(SegmentEntryCursor::start_segment(
+                &self.context,
+                reader,
+                account,
+                &mut self.carried_balances,
+            )),
             Err(error) => {
                 self.carried_balances = None;
                 Err(error)
@@ -207,13 +213,13 @@ impl Journal {
         let filter = AccountFilter { reversed: true, ..AccountFilter::default() };
         let numbers = RecordNumber::ZERO..number;
         let query = EntriesQuery { slot, newest_chunk, filter, numbers, closing: None, expected_count: 0 };
-        let context = WalkContext::new(self, query, BalanceTracking::Balances);
-        let Some((_, found)) = context.follow_segment_chain(context.chain_start(), 0) else {
+        let context = EntryScanContext::new(self, query, BalanceTracking::Balances);
+        let Some((_, found)) = context.follow_segment_chain(context.segment_chain_start(), 0) else {
             return Ok(Balances::default());
         };
         let (mut reader, account) = found?;
         let offset = number.get().saturating_sub(reader.segment().first_record_number().get());
-        let records = u64::from(usize_to_u32(BLOCK_RECORDS));
+        let records = u64::from(usize_to_u32(RECORDS_PER_BLOCK));
         let (full_blocks, rest) = (offset / records, usize::try_from(offset % records).unwrap_or(0));
         let full_blocks = u16::try_from(full_blocks).unwrap_or(u16::MAX);
         let (mut balances, corrupt_block) = balances_before(&mut reader, &account, full_blocks);
@@ -227,7 +233,7 @@ impl Journal {
     }
 }
 
-impl Iterator for EntriesWalk<'_> {
+impl Iterator for AccountEntryIter<'_> {
     type Item = Result<EntryWithBalances, JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -266,12 +272,12 @@ impl Iterator for EntriesWalk<'_> {
 
 /// See [`Journal::account_transfers`]. After an error, iteration continues after the corrupt section.
 pub struct AccountTransfers<'a> {
-    walk: EntriesWalk<'a>,
+    walk: AccountEntryIter<'a>,
 }
 
 impl<'a> AccountTransfers<'a> {
     pub(super) fn new(journal: &'a Journal, query: EntriesQuery) -> Self {
-        Self { walk: EntriesWalk::new(journal, query, BalanceTracking::Nothing) }
+        Self { walk: AccountEntryIter::new(journal, query, BalanceTracking::Nothing) }
     }
 }
 
@@ -285,12 +291,12 @@ impl Iterator for AccountTransfers<'_> {
 
 /// See [`Journal::account_balances`]. After an error, iteration continues where the balances are known again.
 pub struct AccountBalances<'a> {
-    walk: EntriesWalk<'a>,
+    walk: AccountEntryIter<'a>,
 }
 
 impl<'a> AccountBalances<'a> {
     pub(super) fn new(journal: &'a Journal, query: EntriesQuery) -> Self {
-        Self { walk: EntriesWalk::new(journal, query, BalanceTracking::Balances) }
+        Self { walk: AccountEntryIter::new(journal, query, BalanceTracking::Balances) }
     }
 }
 

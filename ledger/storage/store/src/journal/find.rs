@@ -1,7 +1,7 @@
 //! Finds sealed records by id, and the records that resolved pending transfers.
 
 use super::{FoundRecord, Journal, JournalError, SealedSnapshot, locate_record, lock_ignoring_poison};
-use crate::index::{IdRange, KeyKind, RangeFilter, candidate_ranges, for_each_candidate};
+use crate::index::{IdRange, IdRangeFilter, KeyKind, candidate_ranges, for_each_candidate};
 use crate::segment::{SegmentReader, field, from_halves};
 use fen_book::{RecordNumber, TransferId};
 
@@ -39,11 +39,11 @@ impl Journal {
         &self,
         pending_ids: &[TransferId],
     ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
-        self.resolutions_before(RecordNumber::MAX, pending_ids)
+        self.find_resolutions_before(RecordNumber::MAX, pending_ids)
     }
 
     /// Like [`Journal::find_resolutions`], limited to records before `below`.
-    pub fn resolutions_before(
+    pub fn find_resolutions_before(
         &self,
         below: RecordNumber,
         pending_ids: &[TransferId],
@@ -70,7 +70,7 @@ impl Journal {
             for_each_candidate(&view.runs, kind, ids, below, |index, number| hits.push((number, index)))?;
         }
         if kind == KeyKind::Id {
-            self.search_ranges(&view, ids, below, &mut hits)?;
+            self.search_id_ranges(&view, ids, below, &mut hits)?;
         }
         // Sort by record number, so that adjacent records share one block read.
         hits.sort_unstable();
@@ -100,7 +100,7 @@ impl Journal {
     }
 
     /// Adds the records of those ids that are in a range of ascending ids, each with its index in `ids`.
-    fn search_ranges(
+    fn search_id_ranges(
         &self,
         view: &SealedSnapshot,
         ids: &[TransferId],
@@ -125,7 +125,7 @@ impl Journal {
                 }
             }
             if has_absent_id && filter.is_none() {
-                let filter = RangeFilter::from_ids(&stored);
+                let filter = IdRangeFilter::from_ids(&stored);
                 lock_ignoring_poison(&self.range_filters).insert(*range, filter);
             }
         }
@@ -141,7 +141,10 @@ impl Journal {
         let mut ids = Vec::new();
         for number in range.blocks() {
             let block = reader.load_block(number)?;
-            let halves = block.column_values(field::ID).into_iter().zip(block.column_values(field::ID + 1));
+            let halves = block
+                .column_values(field::ID_COLUMN)
+                .into_iter()
+                .zip(block.column_values(field::ID_COLUMN + 1));
             ids.extend(halves.map(|(low, high)| TransferId::new(from_halves(low, high))));
         }
         Ok(ids)

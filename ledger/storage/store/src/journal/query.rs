@@ -6,7 +6,7 @@
 use super::entries::is_transfer;
 use super::{FoundRecord, Journal, JournalError, SealedSnapshot, locate_record};
 use crate::segment::{
-    BLOCK_RECORDS, BLOCKS_PER_SEGMENT, RecordBlock, SegmentReader, field, first_record, from_halves,
+    BLOCKS_PER_SEGMENT, RECORDS_PER_BLOCK, RecordBlock, SegmentReader, field, first_record, from_halves,
     high_half, low_half, timestamps_overlap, u32_to_usize, usize_to_u32,
 };
 use fen_book::{QueryFilter, RecordNumber, TransferFlags};
@@ -31,7 +31,7 @@ impl<'a> QueryTransfers<'a> {
     pub(super) fn new(journal: &'a Journal, filter: &QueryFilter, numbers: Range<RecordNumber>) -> Self {
         let view = journal.sealed_snapshot();
         let all = u64::from(usize_to_u32(view.segments.len())) * u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
-        let records = u64::from(usize_to_u32(BLOCK_RECORDS));
+        let records = u64::from(usize_to_u32(RECORDS_PER_BLOCK));
         let end = all.min(numbers.end.get().div_ceil(records));
         let blocks = (numbers.start.get() / records).min(end)..end;
         let filter = *filter;
@@ -97,11 +97,12 @@ impl<'a> QueryTransfers<'a> {
             return Ok(());
         }
         let mut rows: Vec<usize> =
-            (0..BLOCK_RECORDS).filter(|row| matches_filter(&self.filter, block, *row)).collect();
+            (0..RECORDS_PER_BLOCK).filter(|row| matches_filter(&self.filter, block, *row)).collect();
         if self.filter.reversed {
             rows.reverse();
         }
-        let first = first_record(segment).get() + u64::from(number) * u64::from(usize_to_u32(BLOCK_RECORDS));
+        let first =
+            first_record(segment).get() + u64::from(number) * u64::from(usize_to_u32(RECORDS_PER_BLOCK));
         for row in rows {
             let record_number = RecordNumber::new(first + u64::from(usize_to_u32(row)));
             if self.numbers.contains(&record_number) {
@@ -116,14 +117,14 @@ impl<'a> QueryTransfers<'a> {
 /// Returns the columns that a filter constrains, with their required values.
 fn filtered_columns(filter: &QueryFilter) -> impl Iterator<Item = (usize, u64)> {
     let wide_field = [
-        (field::USER_DATA_128, low_half(filter.user_data_128)),
-        (field::USER_DATA_128 + 1, high_half(filter.user_data_128)),
+        (field::USER_DATA_128_COLUMN, low_half(filter.user_data_128)),
+        (field::USER_DATA_128_COLUMN + 1, high_half(filter.user_data_128)),
     ];
     let fields = [
-        (field::USER_DATA_64, filter.user_data_64),
-        (field::USER_DATA_32, u64::from(filter.user_data_32)),
-        (field::LEDGER, u64::from(filter.ledger)),
-        (field::CODE, u64::from(filter.code)),
+        (field::USER_DATA_64_COLUMN, filter.user_data_64),
+        (field::USER_DATA_32_COLUMN, u64::from(filter.user_data_32)),
+        (field::LEDGER_COLUMN, u64::from(filter.ledger)),
+        (field::CODE_COLUMN, u64::from(filter.code)),
     ];
     let has_wide_filter = filter.user_data_128 != 0;
     wide_field
@@ -205,13 +206,13 @@ impl<'a> SealedRecords<'a> {
             Some(reader) => reader,
             None => match self.journal.segment_in_snapshot(&self.view, segment) {
                 Ok(opened) => self.reader.insert(SegmentReader::new(opened)),
-                Err(error) => return Err((error, enclosing_range(BLOCKS_PER_SEGMENT * BLOCK_RECORDS))),
+                Err(error) => return Err((error, enclosing_range(BLOCKS_PER_SEGMENT * RECORDS_PER_BLOCK))),
             },
         };
         let (block, row) = crate::segment::block_and_row(position);
         match reader.read_record(block, row) {
             Ok(record) => Ok(FoundRecord { number: RecordNumber::new(number), record }),
-            Err(error) => Err((error, enclosing_range(BLOCK_RECORDS))),
+            Err(error) => Err((error, enclosing_range(RECORDS_PER_BLOCK))),
         }
     }
 }
@@ -234,17 +235,22 @@ impl Journal {
         if zone.fields.as_ref().is_none_or(|fields| fields.user_data_128.max == 0) {
             return Ok(Vec::new());
         }
-        let are_all_transfers = u32_to_usize(zone.transfers) == BLOCKS_PER_SEGMENT * BLOCK_RECORDS;
+        let are_all_transfers = u32_to_usize(zone.transfers) == BLOCKS_PER_SEGMENT * RECORDS_PER_BLOCK;
         let mut found = Vec::with_capacity(u32_to_usize(zone.transfers));
         let mut reader = SegmentReader::new(self.segment_in_snapshot(&view, number)?);
         for block_number in 0..usize_to_u32(BLOCKS_PER_SEGMENT) {
             let block = reader.load_block(block_number)?;
-            let (low, high) =
-                (block.column_values(field::USER_DATA_128), block.column_values(field::USER_DATA_128 + 1));
-            for row in 0..BLOCK_RECORDS {
+            let (low, high) = (
+                block.column_values(field::USER_DATA_128_COLUMN),
+                block.column_values(field::USER_DATA_128_COLUMN + 1),
+            );
+            for row in 0..RECORDS_PER_BLOCK {
                 let reference = from_halves(low[row], high[row]);
                 if reference != 0 && (are_all_transfers || is_transfer(block, row)) {
-                    found.push((reference, block_number * usize_to_u32(BLOCK_RECORDS) + usize_to_u32(row)));
+                    found.push((
+                        reference,
+                        block_number * usize_to_u32(RECORDS_PER_BLOCK) + usize_to_u32(row),
+                    ));
                 }
             }
         }

@@ -11,7 +11,7 @@
 //! by every proof.
 
 use super::{Journal, JournalError, lock_ignoring_poison};
-use crate::segment::{BLOCK_RECORDS, SegmentHash, SegmentReader, block_and_row, usize_to_u32};
+use crate::segment::{RECORDS_PER_BLOCK, SegmentHash, SegmentReader, block_and_row, usize_to_u32};
 use fen_book::CHUNK_RECORDS;
 use fen_proof::TreeHash;
 use fen_proof::tree::PerfectTree;
@@ -73,7 +73,7 @@ impl Journal {
         let mut leaves = Vec::with_capacity(CHUNK_RECORDS);
         for position in 0..usize_to_u32(CHUNK_RECORDS) {
             let (block, row) = block_and_row(position);
-            assert!(row < BLOCK_RECORDS, "the row is within its block");
+            assert!(row < RECORDS_PER_BLOCK, "the row is within its block");
             leaves.push(TreeHash::leaf(reader.read_record(block, row)?.as_bytes()));
         }
         Ok(PerfectTree::new(leaves))

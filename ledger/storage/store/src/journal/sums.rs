@@ -7,8 +7,8 @@
 use super::balance::apply_row;
 use super::{Journal, JournalError, locate_record};
 use crate::segment::{
-    BLOCK_RECORDS, BLOCKS_PER_SEGMENT, CodeFlow, RecordBlock, Segment, field, first_record, u32_to_usize,
-    usize_to_u32,
+    BLOCKS_PER_SEGMENT, CodeTurnover, RECORDS_PER_BLOCK, RecordBlock, Segment, field, first_record,
+    u32_to_usize, usize_to_u32,
 };
 use fen_book::movement::AccountSide;
 use fen_book::{AccountSlot, Balances, RecordNumber};
@@ -49,10 +49,10 @@ impl Journal {
     /// Calls `each` with the flows of the sealed transfers in a range of record numbers, by ledger and code.
     /// The same ledger and code may occur many times. Returns the read errors, and still reports everything
     /// that is readable.
-    pub fn for_each_flow(
+    pub fn for_each_code_turnover(
         &self,
         numbers: &Range<RecordNumber>,
-        mut each: impl FnMut(&CodeFlow),
+        mut each: impl FnMut(&CodeTurnover),
     ) -> Vec<JournalError> {
         let view = self.sealed_snapshot();
         let mut errors = Vec::new();
@@ -67,7 +67,9 @@ impl Journal {
                 Some(Ok(meta)) => match meta.zone.sums.as_ref().filter(|_| covers_segment) {
                     Some(sums) => sums.iter().for_each(&mut each),
                     None => match self.segment_in_snapshot(&view, segment) {
-                        Ok(open) => read_flows(&open, &(next..segment_end.min(end)), &mut each, &mut errors),
+                        Ok(open) => {
+                            read_code_turnovers(&open, &(next..segment_end.min(end)), &mut each, &mut errors)
+                        }
                         Err(error) => errors.push(error),
                     },
                 },
@@ -100,10 +102,10 @@ impl Journal {
             let mut account_balances: Vec<(AccountSlot, Balances)> =
                 Vec::with_capacity(u32_to_usize(open.account_count()));
             open.for_each_opening_balance(&mut |slot, balances| account_balances.push((slot, balances)))?;
-            for number in 0..position.div_ceil(BLOCK_RECORDS) {
+            for number in 0..position.div_ceil(RECORDS_PER_BLOCK) {
                 let block = open.read_block(usize_to_u32(number))?;
-                let rows = (position - number * BLOCK_RECORDS).min(BLOCK_RECORDS);
-                post_rows(&block, rows, &mut account_balances);
+                let rows = (position - number * RECORDS_PER_BLOCK).min(RECORDS_PER_BLOCK);
+                apply_rows_to_balances(&block, rows, &mut account_balances);
             }
             for (slot, balances) in account_balances {
                 past_balances.insert_if_absent(slot, balances);
@@ -114,7 +116,11 @@ impl Journal {
 }
 
 /// Applies the first rows of a block to all their accounts, which are indexed by reference.
-fn post_rows(block: &RecordBlock, rows: usize, account_balances: &mut [(AccountSlot, Balances)]) {
+fn apply_rows_to_balances(
+    block: &RecordBlock,
+    rows: usize,
+    account_balances: &mut [(AccountSlot, Balances)],
+) {
     for row in 0..rows {
         for (reference, side) in
             block.account_references(row).into_iter().zip([AccountSide::Debit, AccountSide::Credit])
@@ -126,13 +132,13 @@ fn post_rows(block: &RecordBlock, rows: usize, account_balances: &mut [(AccountS
     }
 }
 
-fn read_flows(
+fn read_code_turnovers(
     segment: &Segment,
     numbers: &Range<u64>,
-    each: &mut impl FnMut(&CodeFlow),
+    each: &mut impl FnMut(&CodeTurnover),
     errors: &mut Vec<JournalError>,
 ) {
-    let records = u64::from(usize_to_u32(BLOCK_RECORDS));
+    let records = u64::from(usize_to_u32(RECORDS_PER_BLOCK));
     for number in 0..usize_to_u32(BLOCKS_PER_SEGMENT) {
         let first = segment.first_record_number().get() + u64::from(number) * records;
         if first >= numbers.end || first + records <= numbers.start {
@@ -146,11 +152,15 @@ fn read_flows(
             }
         };
         let is_in_range = |row: &usize| numbers.contains(&(first + u64::from(usize_to_u32(*row))));
-        for row in (0..BLOCK_RECORDS).filter(is_in_range) {
+        for row in (0..RECORDS_PER_BLOCK).filter(is_in_range) {
             let word = |column| u32::try_from(block.value(column, row)).unwrap_or(0);
-            let code = u16::try_from(word(field::CODE)).unwrap_or(0);
-            let flow =
-                CodeFlow::from_transfer(word(field::LEDGER), code, block.flags(row), block.amount(row));
+            let code = u16::try_from(word(field::CODE_COLUMN)).unwrap_or(0);
+            let flow = CodeTurnover::from_transfer(
+                word(field::LEDGER_COLUMN),
+                code,
+                block.flags(row),
+                block.amount(row),
+            );
             flow.iter().for_each(&mut *each);
         }
     }

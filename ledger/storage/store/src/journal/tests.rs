@@ -294,7 +294,7 @@ fn corrupt_block_does_not_hide_other_blocks() {
         assert!(errors[0].to_string().contains("block"), "{}", errors[0]);
         let missing = statement.len() - results.iter().flatten().count();
         assert!(
-            (1..=BLOCK_RECORDS).contains(&missing),
+            (1..=RECORDS_PER_BLOCK).contains(&missing),
             "only one block should be missing, but {missing} entries are"
         );
         let lines = journal.account_balances(AccountSlot::new(5), Some(2), &filter);
@@ -306,8 +306,8 @@ fn corrupt_block_does_not_hide_other_blocks() {
         journal.records_from(RecordNumber::ZERO).collect::<Vec<_>>(),
         journal.records_from(RecordNumber::ZERO).rev().collect(),
     ] {
-        assert_eq!(results.iter().flatten().count(), 3 * CHUNK_RECORDS - BLOCK_RECORDS);
-        assert_eq!(results.len(), 3 * CHUNK_RECORDS - BLOCK_RECORDS + 1);
+        assert_eq!(results.iter().flatten().count(), 3 * CHUNK_RECORDS - RECORDS_PER_BLOCK);
+        assert_eq!(results.len(), 3 * CHUNK_RECORDS - RECORDS_PER_BLOCK + 1);
     }
 }
 
@@ -354,10 +354,10 @@ fn index_runs_are_rebuilt_from_segments() {
     let journal = open(&fixture.disk);
     assert_eq!(journal.find_transfers(&ids).unwrap(), expected);
     assert!(matches!(
-        journal.take_repaired()[..],
+        journal.take_repaired_errors()[..],
         [JournalError::Corrupt { section: FileSection::Block(_), .. }]
     ));
-    assert_eq!((journal.take_repaired().len(), journal.verify_index().len()), (0, 0));
+    assert_eq!((journal.take_repaired_errors().len(), journal.verify_index().len()), (0, 0));
     flip_bit_in_file(&fixture.disk, "00000000-00000000.run", 300);
     let journal = open(&fixture.disk);
     assert!(matches!(

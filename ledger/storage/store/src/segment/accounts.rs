@@ -5,7 +5,7 @@
 use super::bits::{ByteCursor, MalformedError, from_halves, high_half, low_half, u32_to_usize, usize_to_u32};
 use super::columns::{SectionColumns, encode_columns};
 use super::section::{SectionBody, SectionReadContext, seal};
-use super::{BLOCKS_PER_SEGMENT, FileSection, JournalError, PAGE_ACCOUNTS};
+use super::{ACCOUNTS_PER_PAGE, BLOCKS_PER_SEGMENT, FileSection, JournalError};
 use fen_book::{AccountId, AccountSlot, Amount, Balances, OpeningBalance};
 use std::ops::Range;
 
@@ -16,7 +16,7 @@ pub struct BlockSet {
 }
 
 /// A set with fewer blocks than this is stored as a list of one-byte block numbers; a larger set as a bitmap.
-const LIST_MAX: usize = 32;
+const BLOCK_LIST_LENGTH_MAX: usize = 32;
 
 impl BlockSet {
     /// Adds a block.
@@ -54,7 +54,7 @@ impl BlockSet {
 
     /// Encodes blocks, which must be ascending and distinct.
     fn encode(blocks: &[u8], out: &mut Vec<u8>) {
-        if blocks.len() < LIST_MAX {
+        if blocks.len() < BLOCK_LIST_LENGTH_MAX {
             out.extend_from_slice(blocks);
         } else {
             let mut set = Self::default();
@@ -68,12 +68,12 @@ impl BlockSet {
     }
 
     fn encoded_len(count: u64) -> usize {
-        usize::try_from(count).unwrap_or(LIST_MAX).min(LIST_MAX)
+        usize::try_from(count).unwrap_or(BLOCK_LIST_LENGTH_MAX).min(BLOCK_LIST_LENGTH_MAX)
     }
 
     fn decode(bytes: &[u8]) -> Self {
         let mut set = Self::default();
-        if bytes.len() < LIST_MAX {
+        if bytes.len() < BLOCK_LIST_LENGTH_MAX {
             for block in bytes {
                 set.insert(*block);
             }
@@ -112,41 +112,41 @@ pub(crate) struct AccountRow<'a> {
 }
 
 const SLOT_COLUMN: usize = 0;
-const ID_MINUS_SLOT: usize = 1;
-const ID_HIGH: usize = 2;
+const ID_MINUS_SLOT_COLUMN: usize = 1;
+const ID_HIGH_HALF_COLUMN: usize = 2;
 
 /// Encodes an account page. The slot is subtracted from the lower half of each id, so sequential ids take no
 /// space.
 pub(crate) fn encode_account_page(accounts: &[AccountRow<'_>], number: u32, segment: u32, out: &mut Vec<u8>) {
     let start = out.len();
-    let mut columns = [[0u64; PAGE_ACCOUNTS]; 3];
+    let mut columns = [[0u64; ACCOUNTS_PER_PAGE]; 3];
     for (row, account) in accounts.iter().enumerate() {
         let slot = u64::from(account.opening_balance.slot.get());
         columns[SLOT_COLUMN][row] = slot;
-        columns[ID_MINUS_SLOT][row] = low_half(account.id.get()).wrapping_sub(slot);
-        columns[ID_HIGH][row] = high_half(account.id.get());
+        columns[ID_MINUS_SLOT_COLUMN][row] = low_half(account.id.get()).wrapping_sub(slot);
+        columns[ID_HIGH_HALF_COLUMN][row] = high_half(account.id.get());
     }
     encode_columns(&columns.each_ref().map(|column| &column[..accounts.len()]), out);
     seal(FileSection::AccountPage(number), segment, start, out);
 }
 
-const PREVIOUS_DISTANCE: usize = 0;
+const PREVIOUS_DISTANCE_COLUMN: usize = 0;
 const FIRST_BALANCE_COLUMN: usize = 1;
-const BLOCK_COUNT: usize = 9;
-const OPENING_COLUMNS: usize = 10;
+const BLOCK_COUNT_COLUMN: usize = 9;
+const OPENING_BALANCE_COLUMN_COUNT: usize = 10;
 
 /// Column buffers that are reused for each page of opening balances.
-pub(crate) struct OpeningRows {
-    values: Vec<[u64; PAGE_ACCOUNTS]>,
+pub(crate) struct OpeningBalanceRows {
+    values: Vec<[u64; ACCOUNTS_PER_PAGE]>,
 }
 
-impl Default for OpeningRows {
+impl Default for OpeningBalanceRows {
     fn default() -> Self {
-        Self { values: vec![[0; PAGE_ACCOUNTS]; OPENING_COLUMNS] }
+        Self { values: vec![[0; ACCOUNTS_PER_PAGE]; OPENING_BALANCE_COLUMN_COUNT] }
     }
 }
 
-impl OpeningRows {
+impl OpeningBalanceRows {
     /// Encodes a page of opening balances: the columns, followed by each account's blocks.
     pub(crate) fn encode(
         &mut self,
@@ -157,7 +157,8 @@ impl OpeningRows {
     ) {
         let start = out.len();
         for (row, account) in accounts.iter().enumerate() {
-            self.values[PREVIOUS_DISTANCE][row] = chunks_back(segment, account.opening_balance.previous);
+            self.values[PREVIOUS_DISTANCE_COLUMN][row] =
+                distance_to_previous_segment(segment, account.opening_balance.previous);
             let opening = &account.opening_balance.opening;
             let balances = [
                 opening.debits_pending,
@@ -169,21 +170,21 @@ impl OpeningRows {
                 self.values[FIRST_BALANCE_COLUMN + 2 * index][row] = low_half(balance.get());
                 self.values[FIRST_BALANCE_COLUMN + 2 * index + 1][row] = high_half(balance.get());
             }
-            self.values[BLOCK_COUNT][row] = u64::from(usize_to_u32(account.blocks.len()));
+            self.values[BLOCK_COUNT_COLUMN][row] = u64::from(usize_to_u32(account.blocks.len()));
         }
-        let columns: [&[u64]; OPENING_COLUMNS] =
+        let columns: [&[u64]; OPENING_BALANCE_COLUMN_COUNT] =
             std::array::from_fn(|column| &self.values[column][..accounts.len()]);
         encode_columns(&columns, out);
         for account in accounts {
             BlockSet::encode(account.blocks, out);
         }
-        seal(FileSection::OpeningPage(number), segment, start, out);
+        seal(FileSection::OpeningBalancePage(number), segment, start, out);
     }
 }
 
 /// Returns the distance in chunks to the previous opening balance, or zero if there is none. `previous` is
 /// 1-based.
-fn chunks_back(segment: u32, previous: u32) -> u64 {
+fn distance_to_previous_segment(segment: u32, previous: u32) -> u64 {
     if previous == 0 {
         return 0;
     }
@@ -226,8 +227,8 @@ impl AccountPage {
     #[inline]
     pub(crate) fn id(&self, row: usize) -> AccountId {
         let bytes = self.body.bytes();
-        let low = self.columns.get(bytes, ID_MINUS_SLOT, row).wrapping_add(self.slot_value(row));
-        AccountId::new(from_halves(low, self.columns.get(bytes, ID_HIGH, row)))
+        let low = self.columns.get(bytes, ID_MINUS_SLOT_COLUMN, row).wrapping_add(self.slot_value(row));
+        AccountId::new(from_halves(low, self.columns.get(bytes, ID_HIGH_HALF_COLUMN, row)))
     }
 
     /// Returns the row of an account.
@@ -252,21 +253,21 @@ impl AccountPage {
 }
 
 /// A decoded page of opening balances.
-pub(crate) struct OpeningPage {
+pub(crate) struct OpeningBalancePage {
     body: SectionBody,
-    columns: SectionColumns<OPENING_COLUMNS>,
+    columns: SectionColumns<OPENING_BALANCE_COLUMN_COUNT>,
     blocks_offset: usize,
     count: usize,
 }
 
-impl OpeningPage {
+impl OpeningBalancePage {
     pub(crate) fn read(
         source: &SectionReadContext<'_>,
         number: u32,
         count: usize,
         range: &Range<u64>,
     ) -> Result<Self, JournalError> {
-        let part = FileSection::OpeningPage(number);
+        let part = FileSection::OpeningBalancePage(number);
         let body = source.read(part, range)?;
         Self::parse(body, count).map_err(|malformed| source.malformed_error(part, range.start, malformed))
     }
@@ -276,7 +277,7 @@ impl OpeningPage {
         let columns = SectionColumns::parse(&mut cursor, count)?;
         let blocks_offset = cursor.offset();
         let page = Self { body, columns, blocks_offset, count };
-        let end = page.blocks_start(count);
+        let end = page.block_set_offset(count);
         if end == page.body.unpadded_length() {
             Ok(page)
         } else {
@@ -285,13 +286,13 @@ impl OpeningPage {
     }
 
     fn block_count(&self, row: usize) -> u64 {
-        self.columns.get(self.body.bytes(), BLOCK_COUNT, row)
+        self.columns.get(self.body.bytes(), BLOCK_COUNT_COLUMN, row)
     }
 
-    fn blocks_start(&self, row: usize) -> usize {
-        let mut counts = [0u64; PAGE_ACCOUNTS];
+    fn block_set_offset(&self, row: usize) -> usize {
+        let mut counts = [0u64; ACCOUNTS_PER_PAGE];
         let counts = &mut counts[..row.min(self.count)];
-        self.columns.column(BLOCK_COUNT).fill(self.body.bytes(), counts);
+        self.columns.column(BLOCK_COUNT_COLUMN).fill(self.body.bytes(), counts);
         self.blocks_offset + counts.iter().map(|count| BlockSet::encoded_len(*count)).sum::<usize>()
     }
 
@@ -317,23 +318,23 @@ impl OpeningPage {
     pub(crate) fn decode_row(&self, row: usize) -> (Balances, u64, BlockSet) {
         let bytes = self.body.bytes();
         let opening = self.opening_balances(row);
-        let start = self.blocks_start(row);
+        let start = self.block_set_offset(row);
         let end = start + BlockSet::encoded_len(self.block_count(row));
         let blocks = BlockSet::decode(bytes.get(start..end).unwrap_or_default());
-        (opening, self.columns.get(bytes, PREVIOUS_DISTANCE, row), blocks)
+        (opening, self.columns.get(bytes, PREVIOUS_DISTANCE_COLUMN, row), blocks)
     }
 }
 
 /// Returns the number of accounts on page `number` of a dictionary with `total` accounts.
 pub(crate) fn page_rows(total: u32, number: u32) -> usize {
-    u32_to_usize(total).saturating_sub(u32_to_usize(number) * PAGE_ACCOUNTS).min(PAGE_ACCOUNTS)
+    u32_to_usize(total).saturating_sub(u32_to_usize(number) * ACCOUNTS_PER_PAGE).min(ACCOUNTS_PER_PAGE)
 }
 
 /// Returns the page and row of a reference.
 #[inline]
 pub(crate) fn page_and_row(reference: u32) -> (u32, usize) {
     let reference = u32_to_usize(reference);
-    (usize_to_u32(reference / PAGE_ACCOUNTS), reference % PAGE_ACCOUNTS)
+    (usize_to_u32(reference / ACCOUNTS_PER_PAGE), reference % ACCOUNTS_PER_PAGE)
 }
 
 const _: () = assert!(BLOCKS_PER_SEGMENT == 256, "a block number must fit in one byte");

@@ -171,7 +171,7 @@ impl<'a> ByteCursor<'a> {
     }
 
     /// Reads the next varint.
-    pub(crate) fn wide_varint(&mut self) -> Result<u128, MalformedError> {
+    pub(crate) fn read_varint_u128(&mut self) -> Result<u128, MalformedError> {
         let start = self.offset;
         let mut value: u128 = 0;
         let mut shift = 0;
@@ -192,7 +192,7 @@ impl<'a> ByteCursor<'a> {
     /// Reads the next varint, which must fit in 64 bits.
     pub(crate) fn read_varint(&mut self) -> Result<u64, MalformedError> {
         let start = self.offset;
-        u64::try_from(self.wide_varint()?).map_err(|_| MalformedError { offset: start })
+        u64::try_from(self.read_varint_u128()?).map_err(|_| MalformedError { offset: start })
     }
 
     /// Reads the next varint, which must be at most `max`.
@@ -225,7 +225,7 @@ mod tests {
             let mut bytes = Vec::new();
             put_varint(value, &mut bytes);
             let mut cursor = ByteCursor::new(&bytes, bytes.len());
-            prop_assert_eq!(cursor.wide_varint(), Ok(value));
+            prop_assert_eq!(cursor.read_varint_u128(), Ok(value));
             prop_assert_eq!(cursor.offset(), bytes.len());
             prop_assert_eq!(zigzag_decode(zigzag_encode(signed.cast_unsigned())), signed.cast_unsigned());
         }
@@ -233,7 +233,7 @@ mod tests {
         #[test]
         fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..40)) {
             let mut cursor = ByteCursor::new(&bytes, bytes.len());
-            while cursor.wide_varint().is_ok() {}
+            while cursor.read_varint_u128().is_ok() {}
             prop_assert!(cursor.offset() <= bytes.len());
         }
     }

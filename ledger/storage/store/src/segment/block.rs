@@ -16,9 +16,9 @@
 use super::bits::{PADDING_BYTES, from_halves, high_half, low_half, u32_to_usize};
 use super::column::Column;
 use super::columns::{SectionColumns, encode_compressible};
-use super::layout::GROUP_ROWS;
+use super::layout::ROWS_PER_GROUP;
 use super::section::{CRC_BYTES, SectionReadContext, seal};
-use super::{BLOCK_RECORDS, ByteCursor, FileSection, JournalError, usize_to_u32};
+use super::{ByteCursor, FileSection, JournalError, RECORDS_PER_BLOCK, usize_to_u32};
 use fen_book::{
     AccountId, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
@@ -26,26 +26,26 @@ use std::ops::Range;
 
 /// The column indexes of a record's fields in a block.
 pub(crate) mod field {
-    pub(crate) const ID: usize = 0;
-    pub(crate) const DEBIT: usize = 2;
-    pub(crate) const CREDIT: usize = 3;
-    pub(crate) const AMOUNT: usize = 4;
-    pub(crate) const PENDING_ID: usize = 6;
-    pub(crate) const USER_DATA_128: usize = 8;
-    pub(crate) const USER_DATA_64: usize = 10;
-    pub(crate) const USER_DATA_32: usize = 11;
-    pub(crate) const TIMEOUT: usize = 12;
-    pub(crate) const LEDGER: usize = 13;
-    pub(crate) const CODE: usize = 14;
-    pub(crate) const FLAGS: usize = 15;
-    pub(crate) const TIMESTAMP: usize = 16;
-    pub(crate) const RELEASED: usize = 17;
+    pub(crate) const ID_COLUMN: usize = 0;
+    pub(crate) const DEBIT_COLUMN: usize = 2;
+    pub(crate) const CREDIT_COLUMN: usize = 3;
+    pub(crate) const AMOUNT_COLUMN: usize = 4;
+    pub(crate) const PENDING_ID_COLUMN: usize = 6;
+    pub(crate) const USER_DATA_128_COLUMN: usize = 8;
+    pub(crate) const USER_DATA_64_COLUMN: usize = 10;
+    pub(crate) const USER_DATA_32_COLUMN: usize = 11;
+    pub(crate) const TIMEOUT_COLUMN: usize = 12;
+    pub(crate) const LEDGER_COLUMN: usize = 13;
+    pub(crate) const CODE_COLUMN: usize = 14;
+    pub(crate) const FLAGS_COLUMN: usize = 15;
+    pub(crate) const TIMESTAMP_COLUMN: usize = 16;
+    pub(crate) const RELEASED_AMOUNT_COLUMN: usize = 17;
     pub(crate) const COLUMN_COUNT: usize = 19;
 }
 
 /// A column buffer is one cache line longer than a block. Otherwise, the values of a row would compete for the same
 /// two sets of the L1 cache.
-const COLUMN_STRIDE: usize = BLOCK_RECORDS + 8;
+const COLUMN_STRIDE: usize = RECORDS_PER_BLOCK + 8;
 
 /// The column buffers of a block to be encoded.
 pub(crate) struct BlockRows {
@@ -57,28 +57,28 @@ impl BlockRows {
         Self { values: vec![[0; COLUMN_STRIDE]; field::COLUMN_COUNT] }
     }
 
-    fn set_128(&mut self, column: usize, row: usize, value: u128) {
+    fn set_u128(&mut self, column: usize, row: usize, value: u128) {
         self.values[column][row] = low_half(value);
         self.values[column + 1][row] = high_half(value);
     }
 
     /// Fills one row. `references` are those of its debit and credit accounts.
     pub(crate) fn set_row(&mut self, row: usize, record: &Transfer, references: [u32; 2], released: Amount) {
-        self.set_128(field::ID, row, record.id.get());
-        self.set_128(field::AMOUNT, row, record.amount.get());
-        self.set_128(field::PENDING_ID, row, record.pending_id.get());
-        self.set_128(field::USER_DATA_128, row, record.user_data_128);
-        self.set_128(field::RELEASED, row, released.get());
+        self.set_u128(field::ID_COLUMN, row, record.id.get());
+        self.set_u128(field::AMOUNT_COLUMN, row, record.amount.get());
+        self.set_u128(field::PENDING_ID_COLUMN, row, record.pending_id.get());
+        self.set_u128(field::USER_DATA_128_COLUMN, row, record.user_data_128);
+        self.set_u128(field::RELEASED_AMOUNT_COLUMN, row, released.get());
         let narrow_fields = [
-            (field::DEBIT, u64::from(references[0])),
-            (field::CREDIT, u64::from(references[1])),
-            (field::USER_DATA_64, record.user_data_64),
-            (field::USER_DATA_32, u64::from(record.user_data_32)),
-            (field::TIMEOUT, u64::from(record.timeout.get())),
-            (field::LEDGER, u64::from(record.ledger.get())),
-            (field::CODE, u64::from(record.code.get())),
-            (field::FLAGS, u64::from(record.flags.bits())),
-            (field::TIMESTAMP, record.timestamp.get()),
+            (field::DEBIT_COLUMN, u64::from(references[0])),
+            (field::CREDIT_COLUMN, u64::from(references[1])),
+            (field::USER_DATA_64_COLUMN, record.user_data_64),
+            (field::USER_DATA_32_COLUMN, u64::from(record.user_data_32)),
+            (field::TIMEOUT_COLUMN, u64::from(record.timeout.get())),
+            (field::LEDGER_COLUMN, u64::from(record.ledger.get())),
+            (field::CODE_COLUMN, u64::from(record.code.get())),
+            (field::FLAGS_COLUMN, u64::from(record.flags.bits())),
+            (field::TIMESTAMP_COLUMN, record.timestamp.get()),
         ];
         for (column, value) in narrow_fields {
             self.values[column][row] = value;
@@ -89,14 +89,16 @@ impl BlockRows {
     pub(crate) fn encode(&self, number: u32, segment: u32, out: &mut Vec<u8>) -> u32 {
         let start = out.len();
         let columns: [&[u64]; field::COLUMN_COUNT] =
-            std::array::from_fn(|column| &self.values[column][..BLOCK_RECORDS]);
+            std::array::from_fn(|column| &self.values[column][..RECORDS_PER_BLOCK]);
         let unpacked = encode_compressible(&columns, out);
         seal(FileSection::Block(number), segment, start, out);
         let head = usize_to_u32(out.len() - start);
         if !unpacked.is_empty() {
-            for (group, first) in (first_group(number)..).zip((0..BLOCK_RECORDS).step_by(GROUP_ROWS)) {
+            for (group, first) in
+                (first_row_group(number)..).zip((0..RECORDS_PER_BLOCK).step_by(ROWS_PER_GROUP))
+            {
                 let start = out.len();
-                out.resize(start + GROUP_ROWS * unpacked.len() * size_of::<u64>(), 0);
+                out.resize(start + ROWS_PER_GROUP * unpacked.len() * size_of::<u64>(), 0);
                 let (words, _) = out[start..].as_chunks_mut();
                 for (index, column) in unpacked.iter().enumerate() {
                     for (word, value) in
@@ -112,11 +114,11 @@ impl BlockRows {
     }
 }
 
-const GROUPS_PER_BLOCK: usize = BLOCK_RECORDS / GROUP_ROWS;
+const ROW_GROUPS_PER_BLOCK: usize = RECORDS_PER_BLOCK / ROWS_PER_GROUP;
 
 /// Returns a block's first group number. Groups are numbered across all blocks of a segment.
-fn first_group(block: u32) -> u32 {
-    block * usize_to_u32(GROUPS_PER_BLOCK)
+fn first_row_group(block: u32) -> u32 {
+    block * usize_to_u32(ROW_GROUPS_PER_BLOCK)
 }
 
 /// The location of a block in its file.
@@ -145,16 +147,16 @@ pub(crate) struct RecordBlock {
     groups: u8,
 }
 
-const ALL_GROUPS_MASK: u8 = u8::MAX;
-const _: () = assert!(GROUPS_PER_BLOCK == 8, "the group bitmap must fit in one byte");
+const ALL_ROW_GROUPS_MASK: u8 = u8::MAX;
+const _: () = assert!(ROW_GROUPS_PER_BLOCK == 8, "the group bitmap must fit in one byte");
 
 #[inline]
-fn narrow_32(value: u64) -> u32 {
+fn narrow_to_u32(value: u64) -> u32 {
     u32::try_from(value).unwrap_or(u32::MAX)
 }
 
 #[inline]
-fn narrow_16(value: u64) -> u16 {
+fn narrow_to_u16(value: u64) -> u16 {
     u16::try_from(value).unwrap_or(u16::MAX)
 }
 
@@ -166,7 +168,7 @@ impl RecordBlock {
         recycled: Option<Self>,
     ) -> Result<Self, JournalError> {
         let mut block = Self::read_prefix(source, extent, extent.length(), recycled)?;
-        block.check_groups(source, extent, 0..GROUPS_PER_BLOCK)?;
+        block.verify_row_groups(source, extent, 0..ROW_GROUPS_PER_BLOCK)?;
         Ok(block)
     }
 
@@ -181,7 +183,7 @@ impl RecordBlock {
         let mut block = Self::read_prefix(source, extent, u32_to_usize(extent.head), recycled)?;
         let rows = block.account_rows(reference);
         if let (Some(first), Some(last)) = (rows.first(), rows.last()) {
-            let groups = first / GROUP_ROWS..last / GROUP_ROWS + 1;
+            let groups = first / ROWS_PER_GROUP..last / ROWS_PER_GROUP + 1;
             if block.group_bytes > 0 {
                 let begin = u32_to_usize(extent.head) + groups.start * block.group_bytes;
                 let end = u32_to_usize(extent.head) + groups.end * block.group_bytes;
@@ -190,7 +192,7 @@ impl RecordBlock {
                     extent.bytes.start + u64::from(usize_to_u32(begin)),
                 )?;
             }
-            block.check_groups(source, extent, groups)?;
+            block.verify_row_groups(source, extent, groups)?;
         }
         Ok((block, rows))
     }
@@ -213,21 +215,26 @@ impl RecordBlock {
         source.verify_checksum(part, start, &bytes[..head])?;
         let mut cursor = ByteCursor::new(&bytes, head - CRC_BYTES);
         let row_bytes = columns
-            .read(&mut cursor, BLOCK_RECORDS)
+            .read(&mut cursor, RECORDS_PER_BLOCK)
             .and_then(|()| columns.read_out_of_line(&mut cursor, head))
             .map_err(|malformed| source.malformed_error(part, start, malformed))?;
-        let group_bytes = if row_bytes == 0 { 0 } else { GROUP_ROWS * row_bytes + CRC_BYTES };
-        let has_accounts = [field::DEBIT, field::CREDIT]
+        let group_bytes = if row_bytes == 0 { 0 } else { ROWS_PER_GROUP * row_bytes + CRC_BYTES };
+        let has_accounts = [field::DEBIT_COLUMN, field::CREDIT_COLUMN]
             .iter()
             .all(|side| !matches!(columns.column(*side), Column::OutOfLine(_)));
-        if head + GROUPS_PER_BLOCK * group_bytes != extent.length() || !has_accounts {
+        if head + ROW_GROUPS_PER_BLOCK * group_bytes != extent.length() || !has_accounts {
             return Err(source.corruption_error(part, start, "its layout is inconsistent"));
         }
-        Ok(Self { bytes, columns, group_bytes, groups: if group_bytes == 0 { ALL_GROUPS_MASK } else { 0 } })
+        Ok(Self {
+            bytes,
+            columns,
+            group_bytes,
+            groups: if group_bytes == 0 { ALL_ROW_GROUPS_MASK } else { 0 },
+        })
     }
 
     /// Verifies the checksums of row groups that were read.
-    fn check_groups(
+    fn verify_row_groups(
         &mut self,
         source: &SectionReadContext<'_>,
         extent: &BlockExtent,
@@ -235,7 +242,7 @@ impl RecordBlock {
     ) -> Result<(), JournalError> {
         for group in groups.filter(|_| self.group_bytes > 0) {
             let begin = u32_to_usize(extent.head) + group * self.group_bytes;
-            let part = FileSection::Rows(first_group(extent.number) + usize_to_u32(group));
+            let part = FileSection::Rows(first_row_group(extent.number) + usize_to_u32(group));
             let start = extent.bytes.start + u64::from(usize_to_u32(begin));
             source.verify_checksum(part, start, &self.bytes[begin..begin + self.group_bytes])?;
             self.groups |= 1 << group;
@@ -245,36 +252,42 @@ impl RecordBlock {
 
     /// Returns whether every row was read.
     pub(crate) fn is_complete(&self) -> bool {
-        self.groups == ALL_GROUPS_MASK
+        self.groups == ALL_ROW_GROUPS_MASK
     }
 
     #[inline]
     fn get(&self, column: usize, row: usize) -> u64 {
         if matches!(self.columns.column(column), Column::OutOfLine(_)) {
-            assert!(self.groups >> (row / GROUP_ROWS) & 1 == 1, "a row must be read before it is accessed");
+            assert!(
+                self.groups >> (row / ROWS_PER_GROUP) & 1 == 1,
+                "a row must be read before it is accessed"
+            );
         }
         self.columns.get(&self.bytes, column, row)
     }
 
     #[inline]
-    fn get_128(&self, column: usize, row: usize) -> u128 {
+    fn get_u128(&self, column: usize, row: usize) -> u128 {
         from_halves(self.get(column, row), self.get(column + 1, row))
     }
 
     /// Returns the references of a row's debit and credit accounts.
     #[inline]
     pub(crate) fn account_references(&self, row: usize) -> [u32; 2] {
-        [narrow_32(self.get(field::DEBIT, row)), narrow_32(self.get(field::CREDIT, row))]
+        [
+            narrow_to_u32(self.get(field::DEBIT_COLUMN, row)),
+            narrow_to_u32(self.get(field::CREDIT_COLUMN, row)),
+        ]
     }
 
     #[inline]
     pub(crate) fn id(&self, row: usize) -> TransferId {
-        TransferId::new(self.get_128(field::ID, row))
+        TransferId::new(self.get_u128(field::ID_COLUMN, row))
     }
 
     #[inline]
     pub(crate) fn pending_id(&self, row: usize) -> TransferId {
-        TransferId::new(self.get_128(field::PENDING_ID, row))
+        TransferId::new(self.get_u128(field::PENDING_ID_COLUMN, row))
     }
 
     /// Returns the id of the pending transfer that a row ends, or zero if it ends none.
@@ -285,28 +298,28 @@ impl RecordBlock {
 
     #[inline]
     pub(crate) fn timestamp(&self, row: usize) -> Timestamp {
-        Timestamp::new(self.get(field::TIMESTAMP, row))
+        Timestamp::new(self.get(field::TIMESTAMP_COLUMN, row))
     }
 
     #[inline]
     pub(crate) fn flags(&self, row: usize) -> TransferFlags {
-        TransferFlags::from_bits(narrow_16(self.get(field::FLAGS, row)))
+        TransferFlags::from_bits(narrow_to_u16(self.get(field::FLAGS_COLUMN, row)))
     }
 
     #[inline]
     pub(crate) fn amount(&self, row: usize) -> Amount {
-        Amount::new(self.get_128(field::AMOUNT, row))
+        Amount::new(self.get_u128(field::AMOUNT_COLUMN, row))
     }
 
     /// Returns the amount that a partial post released in addition to what it posted.
     #[inline]
     pub(crate) fn released_amount(&self, row: usize) -> Amount {
-        Amount::new(self.get_128(field::RELEASED, row))
+        Amount::new(self.get_u128(field::RELEASED_AMOUNT_COLUMN, row))
     }
 
     #[inline]
     pub(crate) fn user_data_128(&self, row: usize) -> u128 {
-        self.get_128(field::USER_DATA_128, row)
+        self.get_u128(field::USER_DATA_128_COLUMN, row)
     }
 
     /// Builds the record, given the ids of its accounts.
@@ -319,11 +332,11 @@ impl RecordBlock {
             amount: self.amount(row),
             pending_id: self.pending_id(row),
             user_data_128: self.user_data_128(row),
-            user_data_64: self.get(field::USER_DATA_64, row),
-            user_data_32: narrow_32(self.get(field::USER_DATA_32, row)),
-            timeout: TimeoutSeconds::new(narrow_32(self.get(field::TIMEOUT, row))),
-            ledger: LedgerCode::new(narrow_32(self.get(field::LEDGER, row))),
-            code: Code::new(narrow_16(self.get(field::CODE, row))),
+            user_data_64: self.get(field::USER_DATA_64_COLUMN, row),
+            user_data_32: narrow_to_u32(self.get(field::USER_DATA_32_COLUMN, row)),
+            timeout: TimeoutSeconds::new(narrow_to_u32(self.get(field::TIMEOUT_COLUMN, row))),
+            ledger: LedgerCode::new(narrow_to_u32(self.get(field::LEDGER_COLUMN, row))),
+            code: Code::new(narrow_to_u16(self.get(field::CODE_COLUMN, row))),
             flags: self.flags(row),
             timestamp: self.timestamp(row),
         }
@@ -332,12 +345,17 @@ impl RecordBlock {
     /// Returns the rows whose debit or credit account is `reference`, in ascending order.
     pub(crate) fn account_rows(&self, reference: u32) -> Vec<usize> {
         let target = u64::from(reference);
-        let mut marks = [0u64; BLOCK_RECORDS / 64];
-        for column in [field::DEBIT, field::CREDIT] {
-            self.columns.column(column).mark(&self.bytes, BLOCK_RECORDS, target, &mut marks);
+        let mut marks = [0u64; RECORDS_PER_BLOCK / 64];
+        for column in [field::DEBIT_COLUMN, field::CREDIT_COLUMN] {
+            self.columns.column(column).mark_rows_equal_to(
+                &self.bytes,
+                RECORDS_PER_BLOCK,
+                target,
+                &mut marks,
+            );
         }
         let mut rows = Vec::new();
-        for (first, word) in (0..BLOCK_RECORDS).step_by(64).zip(marks) {
+        for (first, word) in (0..RECORDS_PER_BLOCK).step_by(64).zip(marks) {
             let mut rest = word;
             while rest != 0 {
                 rows.push(first + u32_to_usize(rest.trailing_zeros()));
@@ -348,9 +366,9 @@ impl RecordBlock {
     }
 
     /// Returns all values of a column. Every row must have been read.
-    pub(crate) fn column_values(&self, column: usize) -> [u64; BLOCK_RECORDS] {
+    pub(crate) fn column_values(&self, column: usize) -> [u64; RECORDS_PER_BLOCK] {
         assert!(self.is_complete(), "a row must be read before it is accessed");
-        let mut values = [0; BLOCK_RECORDS];
+        let mut values = [0; RECORDS_PER_BLOCK];
         self.columns.column(column).fill(&self.bytes, &mut values);
         values
     }

@@ -5,7 +5,7 @@
 //! - *linear*: `base + slope * index + residual`, with the residuals bit-packed to one width. The few that do
 //!   not fit are stored as exceptions with their index. Sequential ids and timestamps have zero-width
 //!   residuals.
-//! - *dictionary*: up to [`DICTIONARY_MAX`] distinct values, and bit-packed indexes into them.
+//! - *dictionary*: up to [`DICTIONARY_VALUES_MAX`] distinct values, and bit-packed indexes into them.
 //!
 //! Values that no encoding compresses may be stored out of line, as flagged in the column table; see the
 //! `block` module.
@@ -17,13 +17,13 @@ use super::bits::{
     ByteCursor, MalformedError, bit_width, low_bits_mask, pack_bits, packed_bytes, put_varint, u32_to_usize,
     unpack_value, usize_to_u32, zigzag_decode, zigzag_encode,
 };
-use super::layout::GROUP_ROWS;
+use super::layout::ROWS_PER_GROUP;
 use super::section::CRC_BYTES;
 
 /// Maximum number of values in a column.
-pub(crate) const COLUMN_MAX: usize = 256;
+pub(crate) const COLUMN_VALUES_MAX: usize = 256;
 /// Maximum number of distinct values in a dictionary.
-const DICTIONARY_MAX: usize = 16;
+const DICTIONARY_VALUES_MAX: usize = 16;
 /// Maximum number of residuals stored as exceptions.
 const EXCEPTIONS_MAX: usize = 255;
 /// The size of an exception: its index and an eight-byte value.
@@ -60,7 +60,7 @@ pub(crate) struct OutOfLine {
 impl OutOfLine {
     #[inline]
     fn get(&self, bytes: &[u8], index: usize) -> u64 {
-        read_u64(bytes, self.start + index * self.row_bytes + index / GROUP_ROWS * CRC_BYTES)
+        read_u64(bytes, self.start + index * self.row_bytes + index / ROWS_PER_GROUP * CRC_BYTES)
     }
 }
 
@@ -77,7 +77,7 @@ pub(crate) struct LinearLayout {
 }
 
 /// A bitmap with one bit per index.
-pub(crate) type RowBitmap = [u64; COLUMN_MAX / 64];
+pub(crate) type RowBitmap = [u64; COLUMN_VALUES_MAX / 64];
 
 /// Bit-packed values of one width.
 struct PackedValues {
@@ -88,8 +88,8 @@ struct PackedValues {
 
 /// Sets the bit of each index whose packed value equals the target. All values in one eight-byte load are
 /// compared in parallel. Usually none matches, and no further work is done.
-fn mark_packed(bytes: &[u8], packed: &PackedValues, target: u64, rows: &mut RowBitmap) {
-    let count = packed.count.min(COLUMN_MAX);
+fn mark_packed_matches(bytes: &[u8], packed: &PackedValues, target: u64, rows: &mut RowBitmap) {
+    let count = packed.count.min(COLUMN_VALUES_MAX);
     if !(1..=28).contains(&packed.width) {
         for index in 0..count {
             let is_match = unpack_value(bytes, packed.start, packed.width, index) == target;
@@ -135,7 +135,7 @@ fn read_u64(bytes: &[u8], offset: usize) -> u64 {
 }
 
 #[inline]
-fn index_u64(index: usize) -> u64 {
+fn index_to_u64(index: usize) -> u64 {
     u64::from(usize_to_u32(index))
 }
 
@@ -155,17 +155,17 @@ impl LinearLayout {
 
     #[inline]
     fn predicted_value(&self, index: usize) -> u64 {
-        self.base.wrapping_add(self.slope.wrapping_mul(index_u64(index)))
+        self.base.wrapping_add(self.slope.wrapping_mul(index_to_u64(index)))
     }
 
-    /// Implements [`Column::mark`] for a slope of zero.
+    /// Implements [`Column::mark_rows_equal_to`] for a slope of zero.
     fn mark_matching_rows(&self, bytes: &[u8], count: usize, target: u64, rows: &mut RowBitmap) {
         // An exception also has a packed value, which is meaningless. Clear it only from this column's
         // matches, never from those of other columns.
         let mut matches = RowBitmap::default();
         let residual = target.wrapping_sub(self.base);
         if residual <= low_bits_mask(self.width) {
-            mark_packed(
+            mark_packed_matches(
                 bytes,
                 &PackedValues { start: self.packed, width: self.width, count },
                 residual,
@@ -234,10 +234,10 @@ impl Column {
             }
             DICTIONARY_TAG => {
                 let distinct = usize::from(cursor.read_byte()?);
-                if !(2..=DICTIONARY_MAX).contains(&distinct) {
+                if !(2..=DICTIONARY_VALUES_MAX).contains(&distinct) {
                     return Err(malformed_at_start);
                 }
-                let width = bit_width(index_u64(distinct - 1));
+                let width = bit_width(index_to_u64(distinct - 1));
                 let values = cursor.skip(8 * distinct)?;
                 let packed = cursor.skip(packed_bytes(count, width))?;
                 Ok(Self::Dictionary(DictionaryLayout { values, count: distinct, width, packed }))
@@ -280,7 +280,7 @@ impl Column {
     }
 
     /// Sets the bit in `rows` of each of the first `count` indexes whose value equals the target.
-    pub(crate) fn mark(&self, bytes: &[u8], count: usize, target: u64, rows: &mut RowBitmap) {
+    pub(crate) fn mark_rows_equal_to(&self, bytes: &[u8], count: usize, target: u64, rows: &mut RowBitmap) {
         match self {
             Self::Linear(linear) if linear.slope == 0 => {
                 linear.mark_matching_rows(bytes, count, target, rows);
@@ -290,12 +290,12 @@ impl Column {
                     .find(|code| read_u64(bytes, dictionary.values + 8 * code) == target);
                 if let Some(code) = code {
                     let packed = PackedValues { start: dictionary.packed, width: dictionary.width, count };
-                    mark_packed(bytes, &packed, index_u64(code), rows);
+                    mark_packed_matches(bytes, &packed, index_to_u64(code), rows);
                 }
             }
             Self::Constant(_) | Self::Linear(_) | Self::OutOfLine(_) => {
-                let mut values = [0; COLUMN_MAX];
-                let values = &mut values[..count.min(COLUMN_MAX)];
+                let mut values = [0; COLUMN_VALUES_MAX];
+                let values = &mut values[..count.min(COLUMN_VALUES_MAX)];
                 self.fill(bytes, values);
                 for (index, value) in values.iter().enumerate() {
                     rows[index / 64] |= u64::from(*value == target) << (index % 64);
@@ -322,7 +322,7 @@ impl Column {
 }
 
 /// A linear encoding that has been planned but not written.
-struct LinearPlan {
+struct LinearEncodingPlan {
     base: u64,
     slope: u64,
     width: u32,
@@ -331,7 +331,7 @@ struct LinearPlan {
 }
 
 fn residual(values: &[u64], index: usize, base: u64, slope: u64) -> u64 {
-    values[index].wrapping_sub(base).wrapping_sub(slope.wrapping_mul(index_u64(index)))
+    values[index].wrapping_sub(base).wrapping_sub(slope.wrapping_mul(index_to_u64(index)))
 }
 
 /// Returns the smallest residual base for this slope and the range of the residuals above it.
@@ -349,28 +349,30 @@ fn residual_base_and_range(values: &[u64], slope: u64) -> (u64, u64) {
 }
 
 /// Number of leading values sampled to decide whether a column is noise.
-const SAMPLE_SIZE: usize = 16;
+const RANDOMNESS_SAMPLE_SIZE: usize = 16;
 /// A sample that spans this many bits may be noise, which no encoding compresses.
-const NOISE_BITS: u32 = 58;
+const RANDOM_SPAN_BITS_MIN: u32 = 58;
 
 /// Returns whether the values span nearly all 64 bits and rarely repeat.
-fn is_noise(sample: &[u64]) -> bool {
+fn looks_random(sample: &[u64]) -> bool {
     let is_new = |index: &usize| !sample[..*index].contains(&sample[*index]);
-    bit_width(residual_base_and_range(sample, 0).1) >= NOISE_BITS
-        && (0..sample.len()).filter(is_new).count() > SAMPLE_SIZE * 3 / 4
+    bit_width(residual_base_and_range(sample, 0).1) >= RANDOM_SPAN_BITS_MIN
+        && (0..sample.len()).filter(is_new).count() > RANDOMNESS_SAMPLE_SIZE * 3 / 4
 }
 
 /// Returns whether no encoding compresses the values.
 pub(crate) fn is_incompressible(values: &[u64]) -> bool {
-    values.len() > SAMPLE_SIZE && is_noise(&values[..SAMPLE_SIZE]) && distinct_values(values).is_none()
+    values.len() > RANDOMNESS_SAMPLE_SIZE
+        && looks_random(&values[..RANDOMNESS_SAMPLE_SIZE])
+        && distinct_values(values).is_none()
 }
 
 /// Plans a linear encoding with the slope that minimises the residuals: zero, or the mean increase from the
 /// first value to the last.
-fn plan_linear(values: &[u64]) -> LinearPlan {
-    if is_noise(&values[..values.len().min(SAMPLE_SIZE)]) {
+fn plan_linear_encoding(values: &[u64]) -> LinearEncodingPlan {
+    if looks_random(&values[..values.len().min(RANDOMNESS_SAMPLE_SIZE)]) {
         let bytes = packed_bytes(values.len(), 64);
-        return LinearPlan { base: 0, slope: 0, width: 64, exceptions: 0, bytes };
+        return LinearEncodingPlan { base: 0, slope: 0, width: 64, exceptions: 0, bytes };
     }
     let (base, range) = residual_base_and_range(values, 0);
     let steps = i64::from(usize_to_u32(values.len() - 1));
@@ -382,16 +384,16 @@ fn plan_linear(values: &[u64]) -> LinearPlan {
     {
         let (sloped_base, sloped_range) = residual_base_and_range(values, slope);
         if bit_width(sloped_range) < bit_width(range) {
-            return plan_width(values, sloped_base, slope, bit_width(sloped_range));
+            return plan_bit_width(values, sloped_base, slope, bit_width(sloped_range));
         }
     }
-    plan_width(values, base, 0, bit_width(range))
+    plan_bit_width(values, base, 0, bit_width(range))
 }
 
 /// Chooses the width that takes the fewest bytes, including the resulting exceptions.
-fn plan_width(values: &[u64], base: u64, slope: u64, widest: u32) -> LinearPlan {
+fn plan_bit_width(values: &[u64], base: u64, slope: u64, widest: u32) -> LinearEncodingPlan {
     let full = packed_bytes(values.len(), widest);
-    let mut best = LinearPlan { base, slope, width: widest, exceptions: 0, bytes: full };
+    let mut best = LinearEncodingPlan { base, slope, width: widest, exceptions: 0, bytes: full };
     if full <= EXCEPTION_BYTES {
         return best;
     }
@@ -414,7 +416,7 @@ fn plan_width(values: &[u64], base: u64, slope: u64, widest: u32) -> LinearPlan 
         }
         let bytes = packed_bytes(values.len(), width) + exceptions * EXCEPTION_BYTES;
         if bytes < best.bytes {
-            best = LinearPlan { base, slope, width, exceptions, bytes };
+            best = LinearEncodingPlan { base, slope, width, exceptions, bytes };
         }
     }
     best
@@ -430,10 +432,10 @@ pub(crate) fn is_constant(values: &[u64], constant: u64) -> bool {
 
 /// Returns the distinct values in order of first occurrence, or `None` if there are too many.
 fn distinct_values(values: &[u64]) -> Option<Vec<u64>> {
-    let mut dictionary: Vec<u64> = Vec::with_capacity(DICTIONARY_MAX);
+    let mut dictionary: Vec<u64> = Vec::with_capacity(DICTIONARY_VALUES_MAX);
     for value in values {
         if !dictionary.contains(value) {
-            if dictionary.len() == DICTIONARY_MAX {
+            if dictionary.len() == DICTIONARY_VALUES_MAX {
                 return None;
             }
             dictionary.push(*value);
@@ -442,21 +444,21 @@ fn distinct_values(values: &[u64]) -> Option<Vec<u64>> {
     Some(dictionary)
 }
 
-/// Appends the smallest encoding of the values, of which there must be 1 to [`COLUMN_MAX`].
+/// Appends the smallest encoding of the values, of which there must be 1 to [`COLUMN_VALUES_MAX`].
 pub(crate) fn encode_column(values: &[u64], out: &mut Vec<u8>) {
-    assert!((1..=COLUMN_MAX).contains(&values.len()), "a column holds 1 to 256 values");
+    assert!((1..=COLUMN_VALUES_MAX).contains(&values.len()), "a column holds 1 to 256 values");
     let first = values[0];
     if is_constant(values, first) {
         out.push(CONSTANT_TAG);
         put_varint(u128::from(first), out);
         return;
     }
-    let plan = plan_linear(values);
+    let plan = plan_linear_encoding(values);
     // A dictionary takes at least two values and one bit per index.
     if plan.bytes > 2 * 8 + values.len() / 8
         && let Some(dictionary) = distinct_values(values)
     {
-        let width = bit_width(index_u64(dictionary.len() - 1));
+        let width = bit_width(index_to_u64(dictionary.len() - 1));
         if 8 * dictionary.len() + packed_bytes(values.len(), width) < plan.bytes {
             write_dictionary(values, &dictionary, width, out);
             return;
@@ -465,7 +467,7 @@ pub(crate) fn encode_column(values: &[u64], out: &mut Vec<u8>) {
     write_linear(values, &plan, out);
 }
 
-fn write_linear(values: &[u64], plan: &LinearPlan, out: &mut Vec<u8>) {
+fn write_linear(values: &[u64], plan: &LinearEncodingPlan, out: &mut Vec<u8>) {
     let [width, ..] = plan.width.to_le_bytes();
     let exceptions = u8::try_from(plan.exceptions).expect("the plan has at most 255 exceptions");
     out.extend_from_slice(&[LINEAR_TAG, width, exceptions]);
@@ -498,7 +500,7 @@ fn write_dictionary(values: &[u64], dictionary: &[u64], width: u32, out: &mut Ve
     for value in dictionary {
         out.extend_from_slice(&value.to_le_bytes());
     }
-    let code_of = |value: &u64| dictionary.iter().position(|entry| entry == value).map_or(0, index_u64);
+    let code_of = |value: &u64| dictionary.iter().position(|entry| entry == value).map_or(0, index_to_u64);
     pack_bits(values.iter().map(code_of), width, out);
 }
 
@@ -522,12 +524,12 @@ mod tests {
         for (index, value) in values.iter().enumerate() {
             assert_eq!(column.get(&bytes, index), *value);
             assert!(column.may_contain(&bytes, *value));
-            let mut rows = [0; COLUMN_MAX / 64];
-            column.mark(&bytes, values.len(), *value, &mut rows);
+            let mut rows = [0; COLUMN_VALUES_MAX / 64];
+            column.mark_rows_equal_to(&bytes, values.len(), *value, &mut rows);
             let is_match = |index: usize| rows[index / 64] >> (index % 64) & 1 == 1;
-            let mut all = [u64::MAX; COLUMN_MAX / 64];
-            column.mark(&bytes, values.len(), *value, &mut all);
-            assert_eq!(all, [u64::MAX; COLUMN_MAX / 64], "bits set by another column are preserved");
+            let mut all = [u64::MAX; COLUMN_VALUES_MAX / 64];
+            column.mark_rows_equal_to(&bytes, values.len(), *value, &mut all);
+            assert_eq!(all, [u64::MAX; COLUMN_VALUES_MAX / 64], "bits set by another column are preserved");
             if index % 16 == 0 {
                 assert!(values.iter().enumerate().all(|(index, other)| is_match(index) == (other == value)));
             }
@@ -562,7 +564,7 @@ mod tests {
             noise in prop::collection::vec(any::<u64>(), 1..=256), outliers in prop::collection::vec(0usize..256, 0..6),
         ) {
             let mut values: Vec<u64> = noise.iter().enumerate().map(|(index, noise)| {
-                base.wrapping_add(slope.cast_unsigned().wrapping_mul(index_u64(index))).wrapping_add(noise & low_bits_mask(spread))
+                base.wrapping_add(slope.cast_unsigned().wrapping_mul(index_to_u64(index))).wrapping_add(noise & low_bits_mask(spread))
             }).collect();
             for index in outliers {
                 if let Some(value) = values.get_mut(index) {

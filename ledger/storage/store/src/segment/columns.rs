@@ -75,7 +75,7 @@ impl<const N: usize> SectionColumns<N> {
 
 /// Appends a table. All columns must have the same number of rows, from 1 to 256.
 pub(crate) fn encode_columns<const N: usize>(columns: &[&[u64]; N], out: &mut Vec<u8>) {
-    encode_filtered(columns, |_| false, out);
+    encode_included_columns(columns, |_| false, out);
 }
 
 /// Like [`encode_columns`], but omits incompressible columns. They are listed after the table and returned,
@@ -84,7 +84,7 @@ pub(crate) fn encode_compressible<'a, const N: usize>(
     columns: &[&'a [u64]; N],
     out: &mut Vec<u8>,
 ) -> Vec<&'a [u64]> {
-    let out_of_line = encode_filtered(columns, is_incompressible, out);
+    let out_of_line = encode_included_columns(columns, is_incompressible, out);
     out.extend_from_slice(&out_of_line.to_le_bytes());
     let select_out_of_line =
         |(index, values): (usize, &&'a [u64])| (out_of_line >> index & 1 == 1).then_some(*values);
@@ -92,7 +92,7 @@ pub(crate) fn encode_compressible<'a, const N: usize>(
 }
 
 /// Appends a table of the columns that are not excluded, and returns the bitmap of the excluded ones.
-fn encode_filtered<const N: usize>(
+fn encode_included_columns<const N: usize>(
     columns: &[&[u64]; N],
     is_excluded: impl Fn(&[u64]) -> bool,
     out: &mut Vec<u8>,

@@ -9,8 +9,8 @@ use super::columns::{SectionColumns, encode_columns};
 use super::section::{CRC_BYTES, SectionReadContext, range_from_ends, seal};
 use super::zone::{ValueSpan, ZoneMap};
 use super::{
-    ACCOUNTS_MAX, BLOCKS_PER_SEGMENT, FORMAT_VERSION, FileSection, HEADER_BYTES, JournalError, MAGIC,
-    PAGE_ACCOUNTS,
+    ACCOUNTS_PER_PAGE, ACCOUNTS_PER_SEGMENT_MAX, BLOCKS_PER_SEGMENT, FORMAT_VERSION, FileSection,
+    HEADER_BYTES, JournalError, MAGIC,
 };
 use fen_book::{AccountSlot, CHUNK_RECORDS, Timestamp};
 use std::ops::Range;
@@ -44,8 +44,8 @@ impl SegmentDirectory {
         let highs: Vec<u64> = self.block_timestamps.iter().map(|timestamps| timestamps.max.get()).collect();
         encode_columns(&[&ends[..], &heads[..], &lows[..], &highs[..]], out);
         let pages = self.account_page_ends.len();
-        for first in (0..pages).step_by(PAGE_ACCOUNTS) {
-            let group = first..pages.min(first + PAGE_ACCOUNTS);
+        for first in (0..pages).step_by(ACCOUNTS_PER_PAGE) {
+            let group = first..pages.min(first + ACCOUNTS_PER_PAGE);
             let column =
                 |ends: &[u32]| ends[group.clone()].iter().map(|end| u64::from(*end)).collect::<Vec<_>>();
             let slots: Vec<u32> = self.account_page_slots.iter().map(|slot| slot.get()).collect();
@@ -78,7 +78,7 @@ impl SegmentDirectory {
     }
 
     fn parse(cursor: &mut ByteCursor<'_>, bytes: &[u8]) -> Result<Self, MalformedError> {
-        let accounts = usize_to_u32(cursor.read_bounded_count(ACCOUNTS_MAX)?);
+        let accounts = usize_to_u32(cursor.read_bounded_count(ACCOUNTS_PER_SEGMENT_MAX)?);
         let blocks: SectionColumns<4> = SectionColumns::parse(cursor, BLOCKS_PER_SEGMENT)?;
         let block_ends = (0..BLOCKS_PER_SEGMENT).map(|row| saturate_u32(blocks.get(bytes, 0, row))).collect();
         let block_heads =
@@ -87,10 +87,10 @@ impl SegmentDirectory {
         let block_timestamps = (0..BLOCKS_PER_SEGMENT)
             .map(|row| ValueSpan { min: timestamp(2, row), max: timestamp(3, row) })
             .collect();
-        let pages = u32_to_usize(accounts).div_ceil(PAGE_ACCOUNTS);
+        let pages = u32_to_usize(accounts).div_ceil(ACCOUNTS_PER_PAGE);
         let mut columns: [Vec<u32>; 3] = std::array::from_fn(|_| Vec::with_capacity(pages));
-        for first in (0..pages).step_by(PAGE_ACCOUNTS) {
-            let rows = (pages - first).min(PAGE_ACCOUNTS);
+        for first in (0..pages).step_by(ACCOUNTS_PER_PAGE) {
+            let rows = (pages - first).min(ACCOUNTS_PER_PAGE);
             let group: SectionColumns<3> = SectionColumns::parse(cursor, rows)?;
             for (index, column) in columns.iter_mut().enumerate() {
                 column.extend((0..rows).map(|row| saturate_u32(group.get(bytes, index, row))));
@@ -138,7 +138,7 @@ impl SegmentDirectory {
         range_from_ends(*self.block_ends.last()?, &self.account_page_ends, number)
     }
 
-    pub(crate) fn opening_page(&self, number: u32) -> Option<Range<u64>> {
+    pub(crate) fn opening_balance_page(&self, number: u32) -> Option<Range<u64>> {
         range_from_ends(*self.account_page_ends.last()?, &self.opening_page_ends, number)
     }
 

@@ -1,12 +1,12 @@
 //! Encodes a chunk as the bytes of its segment. This is a pure function with the same result on every
 //! replica.
 
-use super::accounts::{AccountRow, OpeningRows, encode_account_page};
+use super::accounts::{AccountRow, OpeningBalanceRows, encode_account_page};
 use super::bits::{u32_to_usize, usize_to_u32};
 use super::block::BlockRows;
 use super::directory::SegmentDirectory;
 use super::zone::{ValueSpan, ZoneMap};
-use super::{ACCOUNTS_MAX, BLOCK_RECORDS, FORMAT_VERSION, MAGIC, PAGE_ACCOUNTS};
+use super::{ACCOUNTS_PER_PAGE, ACCOUNTS_PER_SEGMENT_MAX, FORMAT_VERSION, MAGIC, RECORDS_PER_BLOCK};
 use fen_book::{
     AccountId, AccountSlot, Amount, CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartPost, Transfer,
 };
@@ -34,7 +34,7 @@ pub(crate) fn encode_and_visit(
     assert_eq!(chunk.records.len(), CHUNK_RECORDS, "only a full chunk is sealed");
     assert_eq!(chunk.slots.len(), CHUNK_RECORDS, "every record has its accounts' slots");
     assert_eq!(chunk.touches.len(), account_ids.len(), "every referenced account has its id");
-    assert!(account_ids.len() <= ACCOUNTS_MAX, "a record references at most two accounts");
+    assert!(account_ids.len() <= ACCOUNTS_PER_SEGMENT_MAX, "a record references at most two accounts");
     let mut encoder = SegmentEncoder::new(chunk, account_ids);
     let mut out = Vec::with_capacity(CHUNK_RECORDS * 56 + account_ids.len() * 48);
     out.extend_from_slice(&MAGIC);
@@ -58,13 +58,13 @@ pub(crate) fn encode_and_visit(
 
 /// Maps a slot to its reference (its rank in slot order). Uses open addressing, is at most half full, and has
 /// no removal.
-struct ReferenceTable {
+struct SlotToReferenceMap {
     /// The slot plus one in the upper half and the reference in the lower half; zero means empty.
     entries: Vec<u64>,
     shift: u32,
 }
 
-impl ReferenceTable {
+impl SlotToReferenceMap {
     /// Builds the map from slots in ascending order.
     fn new(slots: impl ExactSizeIterator<Item = AccountSlot>) -> Self {
         let capacity = (2 * slots.len()).next_power_of_two().max(16);
@@ -121,7 +121,7 @@ impl AccountBlockLists {
             start += count;
         }
         let mut blocks = vec![0u8; u32_to_usize(start)];
-        for (block, references) in (0..=u8::MAX).zip(references.chunks(BLOCK_RECORDS)) {
+        for (block, references) in (0..=u8::MAX).zip(references.chunks(RECORDS_PER_BLOCK)) {
             for reference in references.as_flattened() {
                 // The range has space for every occurrence, so a repeated block may be written past its end.
                 let [_, end, last] = &mut ranges[u32_to_usize(*reference)];
@@ -165,7 +165,7 @@ impl<'a> SegmentEncoder<'a> {
             order.iter().map(|key| &chunk.touches[index(key)]).collect();
         let ids: Vec<AccountId> = order.iter().map(|key| account_ids[index(key)]).collect();
         let slot = |key: &u64| AccountSlot::new(u32::try_from(key >> 32).unwrap_or(0));
-        let table = ReferenceTable::new(order.iter().map(slot));
+        let table = SlotToReferenceMap::new(order.iter().map(slot));
         let no_account = usize_to_u32(ids.len());
         let reference_of = |slot: AccountSlot| if slot == NO_SLOT { no_account } else { table.get(slot) };
         let references: Vec<[u32; 2]> =
@@ -175,7 +175,7 @@ impl<'a> SegmentEncoder<'a> {
     }
 
     /// Returns the amount that the record at `position` released in excess of what it posted.
-    fn released_excess(&mut self, position: usize, record: &Transfer) -> Amount {
+    fn released_beyond_posted(&mut self, position: usize, record: &Transfer) -> Amount {
         let Some((next, rest)) = self.part_posts.split_first() else { return Amount::ZERO };
         if next.position != usize_to_u32(position) {
             assert!(next.position > usize_to_u32(position), "partial posts must be sorted by position");
@@ -201,15 +201,15 @@ impl<'a> SegmentEncoder<'a> {
     ) {
         let chunk = self.chunk;
         let mut rows = BlockRows::new();
-        for (number, records) in (0..=u8::MAX).zip(chunk.records.chunks_exact(BLOCK_RECORDS)) {
-            let first = usize::from(number) * BLOCK_RECORDS;
+        for (number, records) in (0..=u8::MAX).zip(chunk.records.chunks_exact(RECORDS_PER_BLOCK)) {
+            let first = usize::from(number) * RECORDS_PER_BLOCK;
             self.check_accounts(records, &self.references[first..]);
             directory.zone.add_records(records);
             visit(usize_to_u32(first), records);
             let mut timestamps = ValueSpan { min: records[0].timestamp, max: records[0].timestamp };
             for (row, record) in records.iter().enumerate() {
                 let references = self.references[first + row];
-                let released = self.released_excess(first + row, record);
+                let released = self.released_beyond_posted(first + row, record);
                 rows.set_row(row, record, references, released);
                 timestamps.min = timestamps.min.min(record.timestamp);
                 timestamps.max = timestamps.max.max(record.timestamp);
@@ -222,8 +222,8 @@ impl<'a> SegmentEncoder<'a> {
     }
 
     /// Returns the accounts of the page that starts with reference `first`.
-    fn page_accounts(&self, first: usize) -> Vec<AccountRow<'_>> {
-        let end = self.ids.len().min(first + PAGE_ACCOUNTS);
+    fn accounts_of_page(&self, first: usize) -> Vec<AccountRow<'_>> {
+        let end = self.ids.len().min(first + ACCOUNTS_PER_PAGE);
         let line = |index: usize| AccountRow {
             id: self.ids[index],
             opening_balance: *self.opening_balances[index],
@@ -235,9 +235,9 @@ impl<'a> SegmentEncoder<'a> {
     fn encode_accounts(&self, directory: &mut SegmentDirectory, out: &mut Vec<u8>) {
         // Buffer the opening balance pages separately, because they follow all account pages.
         let mut opening_pages = Vec::with_capacity(self.ids.len() * 24 + self.postings.blocks.len());
-        let mut columns = OpeningRows::default();
-        for (number, first) in (0u32..).zip((0..self.ids.len()).step_by(PAGE_ACCOUNTS)) {
-            let lines = self.page_accounts(first);
+        let mut columns = OpeningBalanceRows::default();
+        for (number, first) in (0u32..).zip((0..self.ids.len()).step_by(ACCOUNTS_PER_PAGE)) {
+            let lines = self.accounts_of_page(first);
             encode_account_page(&lines, number, self.chunk.number, out);
             directory.account_page_ends.push(usize_to_u32(out.len()));
             directory.account_page_slots.push(lines[0].opening_balance.slot);

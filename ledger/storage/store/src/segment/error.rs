@@ -1,6 +1,6 @@
 //! Errors of segments and index runs, with enough detail for an operator to know what to repair and how.
 
-use super::{BLOCK_RECORDS, GROUP_ROWS, parse_file_name, u32_to_usize};
+use super::{RECORDS_PER_BLOCK, ROWS_PER_GROUP, parse_file_name, u32_to_usize};
 use fen_book::RecordNumber;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ pub enum FileSection {
     /// A page of the account dictionary.
     AccountPage(u32),
     /// A page of opening balances and positions.
-    OpeningPage(u32),
+    OpeningBalancePage(u32),
     /// The filter of an index run.
     Filter,
     /// The entire file: its content does not match the hash in its name.
@@ -34,12 +34,12 @@ impl std::fmt::Display for FileSection {
             Self::Directory => f.write_str("directory"),
             Self::Block(number) => write!(f, "block {number}"),
             Self::Rows(group) => {
-                let first = u32_to_usize(*group) * GROUP_ROWS;
-                let (block, row) = (first / BLOCK_RECORDS, first % BLOCK_RECORDS);
-                write!(f, "rows {row} to {} of block {block}", row + GROUP_ROWS - 1)
+                let first = u32_to_usize(*group) * ROWS_PER_GROUP;
+                let (block, row) = (first / RECORDS_PER_BLOCK, first % RECORDS_PER_BLOCK);
+                write!(f, "rows {row} to {} of block {block}", row + ROWS_PER_GROUP - 1)
             }
             Self::AccountPage(number) => write!(f, "account page {number}"),
-            Self::OpeningPage(number) => write!(f, "opening balance page {number}"),
+            Self::OpeningBalancePage(number) => write!(f, "opening balance page {number}"),
             Self::Filter => f.write_str("filter"),
             Self::WholeFile => f.write_str("whole file"),
         }

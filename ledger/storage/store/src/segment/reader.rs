@@ -3,7 +3,7 @@
 
 use super::accounts::page_and_row;
 use super::{
-    AccountPage, FileSection, JournalError, PAGE_ACCOUNTS, RecordBlock, Segment, SegmentAccount,
+    ACCOUNTS_PER_PAGE, AccountPage, FileSection, JournalError, RecordBlock, Segment, SegmentAccount,
     block_and_row, u32_to_usize,
 };
 use fen_book::{AccountId, Transfer, TransferId};
@@ -18,7 +18,7 @@ pub(crate) struct SegmentReader {
 
 impl SegmentReader {
     pub(crate) fn new(segment: Arc<Segment>) -> Self {
-        let pages = u32_to_usize(segment.account_count()).div_ceil(PAGE_ACCOUNTS);
+        let pages = u32_to_usize(segment.account_count()).div_ceil(ACCOUNTS_PER_PAGE);
         Self { segment, block: None, pages: std::iter::repeat_with(|| None).take(pages).collect() }
     }
 
@@ -34,7 +34,7 @@ impl SegmentReader {
             .is_none_or(|(cached_number, block)| *cached_number != number || !block.is_complete())
         {
             let recycled = self.block.take().map(|(_, block)| block);
-            self.block = Some((number, self.segment.block_reusing(number, recycled)?));
+            self.block = Some((number, self.segment.read_block_reusing_buffer(number, recycled)?));
         }
         self.cached_block(number)
     }
@@ -54,7 +54,7 @@ impl SegmentReader {
             return Ok(block.account_rows(reference));
         }
         let recycled = self.block.take().map(|(_, block)| block);
-        let (block, rows) = self.segment.account_rows_reusing(number, reference, recycled)?;
+        let (block, rows) = self.segment.read_account_rows_reusing_buffer(number, reference, recycled)?;
         self.block = Some((number, block));
         Ok(rows)
     }
@@ -71,7 +71,7 @@ impl SegmentReader {
         if reference == self.segment.account_count() {
             return Ok(AccountId::ZERO);
         }
-        self.segment.check_reference(reference)?;
+        self.segment.check_account_reference(reference)?;
         let (number, row) = page_and_row(reference);
         let cached_page = &mut self.pages[u32_to_usize(number)];
         if let Some(page) = cached_page {

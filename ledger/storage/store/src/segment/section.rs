@@ -46,7 +46,7 @@ fn checksum(section: FileSection, number: u32, body: &[u8]) -> u32 {
         FileSection::Directory => (2, 0),
         FileSection::Block(index) => (3, index),
         FileSection::AccountPage(index) => (4, index),
-        FileSection::OpeningPage(index) => (5, index),
+        FileSection::OpeningBalancePage(index) => (5, index),
         FileSection::Filter => (6, 0),
         FileSection::WholeFile => (7, 0),
         FileSection::Rows(index) => (8, index),

@@ -6,7 +6,7 @@ use fen_book::{Amount, Transfer, TransferFlags};
 
 /// Maximum number of ledger and code pairs for which a segment stores totals. Beyond that, its blocks must be
 /// read.
-const SUMS_MAX: usize = 64;
+const CODE_TURNOVERS_MAX: usize = 64;
 
 /// A count of transfers and their total.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -27,7 +27,7 @@ impl TransferTotal {
 
 /// The totals of one ledger and code.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct CodeFlow {
+pub struct CodeTurnover {
     /// The currency or asset.
     pub ledger: u32,
     /// The transfers' code.
@@ -38,7 +38,7 @@ pub struct CodeFlow {
     pub reserved: TransferTotal,
 }
 
-impl CodeFlow {
+impl CodeTurnover {
     /// Returns the flow of one transfer, or `None` if it neither posts nor reserves anything.
     pub fn from_transfer(ledger: u32, code: u16, flags: TransferFlags, amount: Amount) -> Option<Self> {
         let release_flags = TransferFlags::VOID_PENDING_TRANSFER.with(TransferFlags::EXPIRY);
@@ -55,7 +55,7 @@ impl CodeFlow {
         Some(flow)
     }
 
-    fn add_flow(&mut self, other: &Self) -> Option<()> {
+    fn add_code_turnover(&mut self, other: &Self) -> Option<()> {
         for (flow, added) in [(&mut self.posted, other.posted), (&mut self.reserved, other.reserved)] {
             flow.count = flow.count.checked_add(added.count)?;
             flow.amount = flow.amount.checked_add(added.amount)?;
@@ -66,36 +66,36 @@ impl CodeFlow {
 
 /// The totals of a segment, sorted by ledger and code. `None` if there are too many or one overflows 128
 /// bits.
-pub(crate) type SegmentSums = Option<Vec<CodeFlow>>;
+pub(crate) type SegmentTurnovers = Option<Vec<CodeTurnover>>;
 
 /// Adds records to the totals.
-pub(crate) fn add_records_to_sums(mut sums: Vec<CodeFlow>, records: &[Transfer]) -> SegmentSums {
+pub(crate) fn add_records_to_sums(mut sums: Vec<CodeTurnover>, records: &[Transfer]) -> SegmentTurnovers {
     let mut last = 0;
     for record in records {
         let flow =
-            CodeFlow::from_transfer(record.ledger.get(), record.code.get(), record.flags, record.amount);
+            CodeTurnover::from_transfer(record.ledger.get(), record.code.get(), record.flags, record.amount);
         let Some(flow) = flow else { continue };
         let key = (flow.ledger, flow.code);
         // Most records have the same ledger and code as the previous one.
         if sums.get(last).is_none_or(|sum| (sum.ledger, sum.code) != key) {
             last = match sums.binary_search_by_key(&key, |sum| (sum.ledger, sum.code)) {
                 Ok(index) => index,
-                Err(_) if sums.len() == SUMS_MAX => return None,
+                Err(_) if sums.len() == CODE_TURNOVERS_MAX => return None,
                 Err(index) => {
                     sums.insert(
                         index,
-                        CodeFlow { ledger: flow.ledger, code: flow.code, ..CodeFlow::default() },
+                        CodeTurnover { ledger: flow.ledger, code: flow.code, ..CodeTurnover::default() },
                     );
                     index
                 }
             };
         }
-        sums.get_mut(last)?.add_flow(&flow)?;
+        sums.get_mut(last)?.add_code_turnover(&flow)?;
     }
     Some(sums)
 }
 
-pub(crate) fn encode(sums: &SegmentSums, out: &mut Vec<u8>) {
+pub(crate) fn encode(sums: &SegmentTurnovers, out: &mut Vec<u8>) {
     out.push(u8::from(sums.is_some()));
     let Some(sums) = sums else { return };
     put_varint(u128::from(usize_to_u32(sums.len())), out);
@@ -110,19 +110,19 @@ pub(crate) fn encode(sums: &SegmentSums, out: &mut Vec<u8>) {
 }
 
 /// Decodes the output of [`encode`]. A segment sealed before totals were introduced has none.
-pub(crate) fn decode(cursor: &mut ByteCursor<'_>) -> Result<SegmentSums, MalformedError> {
+pub(crate) fn decode(cursor: &mut ByteCursor<'_>) -> Result<SegmentTurnovers, MalformedError> {
     if cursor.is_at_end() || cursor.read_byte()? == 0 {
         return Ok(None);
     }
     let malformed = cursor.malformed_error();
     let to_u32 = |value: u64| u32::try_from(value).map_err(|_| malformed);
     let mut sums = Vec::new();
-    for _ in 0..cursor.read_bounded_count(SUMS_MAX)? {
-        let mut sum = CodeFlow { ledger: to_u32(cursor.read_varint()?)?, ..CodeFlow::default() };
+    for _ in 0..cursor.read_bounded_count(CODE_TURNOVERS_MAX)? {
+        let mut sum = CodeTurnover { ledger: to_u32(cursor.read_varint()?)?, ..CodeTurnover::default() };
         sum.code = u16::try_from(cursor.read_varint()?).map_err(|_| malformed)?;
         for flow in [&mut sum.posted, &mut sum.reserved] {
             flow.count = to_u32(cursor.read_varint()?)?;
-            flow.amount = cursor.wide_varint()?;
+            flow.amount = cursor.read_varint_u128()?;
         }
         sums.push(sum);
     }

@@ -88,7 +88,7 @@ fn timestamp_maps_to_its_position() {
 /// corrupt.
 fn check_readable_sections(segment: &Segment, chunk: &Chunk) -> BTreeMap<String, u32> {
     let mut errors = BTreeMap::new();
-    for position in (0..usize_to_u32(CHUNK_RECORDS)).step_by(BLOCK_RECORDS / 2) {
+    for position in (0..usize_to_u32(CHUNK_RECORDS)).step_by(RECORDS_PER_BLOCK / 2) {
         match segment.read_record(position) {
             Ok(record) => assert_eq!(record, chunk.records[u32_to_usize(position)]),
             Err(error) => *errors.entry(error.to_string()).or_default() += 1,
@@ -127,14 +127,14 @@ fn forged_sections_are_rejected_without_panic() {
     let (head, group) = (block.bytes.start + u64::from(block.head), u64::from(usize_to_u32(32 * 8 * 2 + 4)));
     assert_eq!(block.bytes.end - head, 8 * group, "both halves of random ids are stored out of line");
     let account_page = directory.account_page(1).unwrap();
-    let opening_page = directory.opening_page(1).unwrap();
+    let opening_balance_page = directory.opening_balance_page(1).unwrap();
     let end = directory.opening_page_ends.last().unwrap();
     let directory_range = u64::from(*end)..u64::try_from(good.len() - directory::TRAILER_BYTES).unwrap();
     let targets = [
         (FileSection::Block(3), block.bytes.start..head),
         (FileSection::Rows(3 * 8 + 1), head + group..head + 2 * group),
         (FileSection::AccountPage(1), account_page),
-        (FileSection::OpeningPage(1), opening_page),
+        (FileSection::OpeningBalancePage(1), opening_balance_page),
         (FileSection::Directory, directory_range),
     ];
     for round in 0..400usize {

@@ -2,11 +2,11 @@
 //! it.
 
 use super::bits::{ByteCursor, MalformedError, put_varint, usize_to_u32};
-use super::sums::{self, CodeFlow};
+use super::sums::{self, CodeTurnover};
 use fen_book::{QueryFilter, Timestamp, Transfer, TransferId};
 
 /// Maximum number of codes or ledgers that a zone lists individually.
-const LISTED_MAX: usize = 16;
+const ZONE_LISTED_VALUES_MAX: usize = 16;
 
 /// The minimum and maximum value of a field.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -45,7 +45,7 @@ pub struct ZoneMap {
     /// The ranges of the queryable fields.
     pub fields: Option<FieldSpans>,
     /// The transfers' totals, sorted by ledger and code; `None` if there are too many to store.
-    pub sums: Option<Vec<CodeFlow>>,
+    pub sums: Option<Vec<CodeTurnover>>,
 }
 
 /// The value ranges of the fields that a query can filter on.
@@ -67,7 +67,7 @@ fn add_to_list(listed: &mut Option<Vec<u32>>, value: u32) {
     if let Some(values) = listed
         && let Err(index) = values.binary_search(&value)
     {
-        if values.len() == LISTED_MAX {
+        if values.len() == ZONE_LISTED_VALUES_MAX {
             *listed = None;
         } else {
             values.insert(index, value);
@@ -136,8 +136,8 @@ impl ZoneMap {
         let ids = match cursor.read_byte()? {
             0 => None,
             _ => Some(ValueSpan {
-                min: TransferId::new(cursor.wide_varint()?),
-                max: TransferId::new(cursor.wide_varint()?),
+                min: TransferId::new(cursor.read_varint_u128()?),
+                max: TransferId::new(cursor.read_varint_u128()?),
             }),
         };
         let transfers = usize_to_u32(cursor.read_bounded_count(records)?);
@@ -198,12 +198,12 @@ impl FieldSpans {
     }
 
     fn decode(cursor: &mut ByteCursor<'_>) -> Result<Self, MalformedError> {
-        let user_data_128 = ValueSpan { min: cursor.wide_varint()?, max: cursor.wide_varint()? };
+        let user_data_128 = ValueSpan { min: cursor.read_varint_u128()?, max: cursor.read_varint_u128()? };
         let user_data_64 = ValueSpan { min: cursor.read_varint()?, max: cursor.read_varint()? };
         let user_data_32 = ValueSpan { min: read_u32(cursor)?, max: read_u32(cursor)? };
         let mut decoded_lists = [None, None];
         for listed in &mut decoded_lists {
-            let count = cursor.read_bounded_count(LISTED_MAX)?;
+            let count = cursor.read_bounded_count(ZONE_LISTED_VALUES_MAX)?;
             if count > 0 {
                 *listed =
                     Some((0..count).map(|_| read_u32(cursor)).collect::<Result<Vec<u32>, MalformedError>>()?);

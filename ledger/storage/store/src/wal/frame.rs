@@ -82,7 +82,7 @@ const _: () = assert!(size_of::<WalFrameHeader>() == HEADER_BYTES);
 
 /// The point at which a frame was written: the log's epoch and the batch, compared in that order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) struct WritePoint {
+pub(super) struct EpochAndBatch {
     pub(super) epoch: u32,
     pub(super) batch: u64,
 }
@@ -138,7 +138,7 @@ impl WalFrameHeader {
     }
 
     /// Fills in the frame's location and the body's length and checksum. Call [`Self::seal`] afterwards.
-    pub(super) fn set_location(&mut self, segment: SegmentNumber, write_point: WritePoint, body: &[u8]) {
+    pub(super) fn set_location(&mut self, segment: SegmentNumber, write_point: EpochAndBatch, body: &[u8]) {
         assert!(body.len() <= BODY_BYTES_MAX, "the body's length was already checked against the limit");
         self.length = u32::try_from(body.len()).unwrap_or(u32::MAX);
         self.body_checksum = compute_body_checksum(body);
@@ -155,8 +155,8 @@ impl WalFrameHeader {
         self.last == 1
     }
 
-    pub(super) fn write_point(&self) -> WritePoint {
-        WritePoint { epoch: self.epoch, batch: self.batch }
+    pub(super) fn write_point(&self) -> EpochAndBatch {
+        EpochAndBatch { epoch: self.epoch, batch: self.batch }
     }
 
     pub(super) fn is_start(&self) -> bool {
@@ -232,7 +232,7 @@ mod tests {
 
     fn sealed_header(entry: &WalEntry<'_>) -> WalFrameHeader {
         let mut header = WalFrameHeader::for_entry(entry);
-        header.set_location(SAMPLE_SEGMENT, WritePoint { epoch: 2, batch: 9 }, entry.body);
+        header.set_location(SAMPLE_SEGMENT, EpochAndBatch { epoch: 2, batch: 9 }, entry.body);
         header.seal(SAMPLE_IDENTITY);
         header
     }

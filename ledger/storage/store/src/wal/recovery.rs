@@ -4,16 +4,16 @@
 //! ends at the first position without a frame of the expected epoch and batch. The bytes after it determine
 //! whether that is a clean end, a torn tail or corruption (see [`SegmentScanner::check_tail`]).
 
-use super::frame::{FRAME_BYTES_MAX, HEADER_BYTES, WalFrameHeader, WritePoint, compute_body_checksum};
-use super::segment::{FIRST_BATCH, SegmentInfo, segment_file_name};
+use super::frame::{EpochAndBatch, FRAME_BYTES_MAX, HEADER_BYTES, WalFrameHeader, compute_body_checksum};
+use super::segment::{FIRST_BATCH_OFFSET, SegmentInfo, segment_file_name};
 use super::{FramePosition, RecoveredFrame, SegmentNumber, VisitError, WalError};
 use crate::disk::{BLOCK_BYTES, BlockAlignedBuffer, File};
 
 /// The number of bytes read at a time.
-const CHUNK_BYTES: usize = 4 << 20;
+const READ_CHUNK_BYTES: usize = 4 << 20;
 
 const _: () = assert!(
-    CHUNK_BYTES >= FRAME_BYTES_MAX + BLOCK_BYTES,
+    READ_CHUNK_BYTES >= FRAME_BYTES_MAX + BLOCK_BYTES,
     "a frame must fit in a chunk at any starting offset"
 );
 
@@ -54,7 +54,7 @@ struct ReadWindow<'a> {
 impl<'a> ReadWindow<'a> {
     fn open(file: &'a dyn File, name: &'a str) -> Result<Self, WalError> {
         let size = file.size().map_err(WalError::io_error_mapper(name, "reading"))?;
-        let chunk_bytes = usize::try_from(size).unwrap_or(usize::MAX).min(CHUNK_BYTES);
+        let chunk_bytes = usize::try_from(size).unwrap_or(usize::MAX).min(READ_CHUNK_BYTES);
         Ok(Self { file, name, size, chunk: BlockAlignedBuffer::zeroed(chunk_bytes), start: 0, filled: 0 })
     }
 
@@ -99,7 +99,7 @@ pub(super) struct SegmentScanner<'a> {
     /// The expected offset of the next frame.
     pub(super) offset: u64,
     /// The epoch and batch of the last frame. Initially, the batch before the segment's first.
-    pub(super) when: WritePoint,
+    pub(super) when: EpochAndBatch,
     /// Whether the last frame's batch has more frames.
     pub(super) is_mid_batch: bool,
     /// The offset at which the last frame's batch starts.
@@ -109,7 +109,7 @@ pub(super) struct SegmentScanner<'a> {
 }
 
 /// The result of reading at an offset.
-enum FrameRead {
+enum FrameReadResult {
     Frame(WalFrameHeader),
     Invalid(&'static str),
 }
@@ -122,15 +122,15 @@ impl<'a> SegmentScanner<'a> {
         identity: u64,
     ) -> Result<Self, WalError> {
         let window = ReadWindow::open(file, name)?;
-        let when = WritePoint { epoch: opening.when.epoch, batch: opening.when.batch - 1 };
+        let when = EpochAndBatch { epoch: opening.when.epoch, batch: opening.when.batch - 1 };
         Ok(Self {
             window,
             identity,
             opening,
-            offset: FIRST_BATCH,
+            offset: FIRST_BATCH_OFFSET,
             when,
             is_mid_batch: false,
-            batch_start: FIRST_BATCH,
+            batch_start: FIRST_BATCH_OFFSET,
             frames: 0,
             bytes: 0,
         })
@@ -150,8 +150,8 @@ impl<'a> SegmentScanner<'a> {
     pub(super) fn scan_to(&mut self, end: u64, visit: &mut FrameVisitor<'_>) -> Result<(), WalError> {
         while self.offset < end {
             match self.next()? {
-                FrameRead::Frame(header) => self.visit_frame(&header, visit)?,
-                FrameRead::Invalid(reason) => return Err(self.corruption_error(self.offset, reason)),
+                FrameReadResult::Frame(header) => self.visit_frame(&header, visit)?,
+                FrameReadResult::Invalid(reason) => return Err(self.corruption_error(self.offset, reason)),
             }
         }
         if self.offset > end {
@@ -167,41 +167,43 @@ impl<'a> SegmentScanner<'a> {
     ) -> Result<Option<FramePosition>, WalError> {
         loop {
             match self.next()? {
-                FrameRead::Frame(header) => self.visit_frame(&header, visit)?,
-                FrameRead::Invalid(_) => return self.check_tail(),
+                FrameReadResult::Frame(header) => self.visit_frame(&header, visit)?,
+                FrameReadResult::Invalid(_) => return self.check_tail(),
             }
         }
     }
 
     /// Returns the expected epoch and batch of the next frame.
-    fn expected_write_point(&self) -> WritePoint {
-        WritePoint { epoch: self.when.epoch, batch: self.when.batch + u64::from(!self.is_mid_batch) }
+    fn expected_write_point(&self) -> EpochAndBatch {
+        EpochAndBatch { epoch: self.when.epoch, batch: self.when.batch + u64::from(!self.is_mid_batch) }
     }
 
     /// Reads and verifies the frame at the current offset.
-    fn next(&mut self) -> Result<FrameRead, WalError> {
+    fn next(&mut self) -> Result<FrameReadResult, WalError> {
         let (offset, expected, identity) = (self.offset, self.expected_write_point(), self.identity);
         let segment = self.opening.segment;
         if offset > self.opening.bytes {
-            return Ok(FrameRead::Invalid("a frame starts beyond the segment size"));
+            return Ok(FrameReadResult::Invalid("a frame starts beyond the segment size"));
         }
         let head = self.window.bytes_at(offset, HEADER_BYTES)?.unwrap_or(&[]);
         let Some(header) = WalFrameHeader::decode(head, identity, segment) else {
-            return Ok(FrameRead::Invalid("expected a valid frame header"));
+            return Ok(FrameReadResult::Invalid("expected a valid frame header"));
         };
         let when = header.write_point();
         let is_new_epoch = header.is_start() && !self.is_mid_batch && when.epoch > expected.epoch;
         if when.batch != expected.batch || (when.epoch != expected.epoch && !is_new_epoch) {
-            return Ok(FrameRead::Invalid("the frame belongs to a different batch or epoch than expected"));
+            return Ok(FrameReadResult::Invalid(
+                "the frame belongs to a different batch or epoch than expected",
+            ));
         }
         let Some(frame) = self.window.bytes_at(offset, header.frame_bytes())? else {
-            return Ok(FrameRead::Invalid("a frame extends beyond the end of the file"));
+            return Ok(FrameReadResult::Invalid("a frame extends beyond the end of the file"));
         };
         let body = &frame[HEADER_BYTES..HEADER_BYTES + header.body_bytes()];
         if compute_body_checksum(body) != header.body_checksum {
-            return Ok(FrameRead::Invalid("checksum mismatch in a frame body"));
+            return Ok(FrameReadResult::Invalid("checksum mismatch in a frame body"));
         }
-        Ok(FrameRead::Frame(header))
+        Ok(FrameReadResult::Frame(header))
     }
 
     /// Visits the frame at the current offset, which [`Self::next`] has verified, and advances past it.

@@ -1,6 +1,6 @@
 //! Segment files: their names and their header block.
 
-use super::frame::WritePoint;
+use super::frame::EpochAndBatch;
 use super::{SegmentNumber, WalError, WalOptions};
 use crate::disk::{BLOCK_BYTES, BlockAlignedBuffer, File};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
@@ -11,7 +11,7 @@ pub(super) const FORMAT_VERSION: u32 = 1;
 const MAGIC: [u8; 8] = *b"FEN-WAL\n";
 
 /// The offset of the first batch in a segment.
-pub(super) const FIRST_BATCH: u64 = BLOCK_BYTES as u64;
+pub(super) const FIRST_BATCH_OFFSET: u64 = BLOCK_BYTES as u64;
 
 /// The maximum segment size. Its offsets fit comfortably in [`FramePosition::offset`](super::FramePosition::offset).
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
@@ -44,7 +44,7 @@ struct WalSegmentHeader {
     zero: u32,
 }
 
-const CHECKSUM_FROM: usize = 16;
+const CHECKSUMMED_START_OFFSET: usize = 16;
 const _: () = assert!(size_of::<WalSegmentHeader>() == 64);
 
 /// The decoded header of a segment.
@@ -56,7 +56,7 @@ pub(super) struct SegmentInfo {
     /// The end of the valid part of the previous segment, or zero for the very first segment.
     pub(super) previous_end: u64,
     /// The epoch and batch number of the first batch in this segment.
-    pub(super) when: WritePoint,
+    pub(super) when: EpochAndBatch,
 }
 
 impl SegmentInfo {
@@ -74,7 +74,7 @@ impl SegmentInfo {
             epoch: self.when.epoch,
             zero: 0,
         };
-        header.checksum = crc32c::crc32c(&header.as_bytes()[CHECKSUM_FROM..]);
+        header.checksum = crc32c::crc32c(&header.as_bytes()[CHECKSUMMED_START_OFFSET..]);
         let mut block = BlockAlignedBuffer::zeroed(BLOCK_BYTES);
         block.as_mut_slice()[..size_of::<WalSegmentHeader>()].copy_from_slice(header.as_bytes());
         block
@@ -103,7 +103,7 @@ impl SegmentInfo {
         if header.version > FORMAT_VERSION {
             return Err(WalError::NewerFormat { file, found: header.version, supported: FORMAT_VERSION });
         }
-        if header.checksum != crc32c::crc32c(&header.as_bytes()[CHECKSUM_FROM..]) {
+        if header.checksum != crc32c::crc32c(&header.as_bytes()[CHECKSUMMED_START_OFFSET..]) {
             return Err(corrupt("checksum mismatch in the segment header"));
         }
         if header.identity != identity {
@@ -115,7 +115,7 @@ impl SegmentInfo {
         if header.version == 0 || header.bytes > SEGMENT_BYTES_MAX || header.batch == 0 {
             return Err(corrupt("the segment header has a value out of range"));
         }
-        let when = WritePoint { epoch: header.epoch, batch: header.batch };
+        let when = EpochAndBatch { epoch: header.epoch, batch: header.batch };
         Ok(Self { segment, bytes: header.bytes, previous_end: header.previous_end, when })
     }
 }
@@ -144,7 +144,7 @@ mod tests {
         segment: SegmentNumber::new(12),
         bytes: 1 << 20,
         previous_end: 4096,
-        when: WritePoint { epoch: 3, batch: 77 },
+        when: EpochAndBatch { epoch: 3, batch: 77 },
     };
 
     #[test]

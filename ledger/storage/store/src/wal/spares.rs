@@ -6,7 +6,7 @@
 //! empty.
 
 use super::{WalError, WalOptions};
-use crate::background::{WRITE_CHUNK_BYTES, write_with_pauses};
+use crate::background::{WRITE_CHUNK_BYTES, write_throttled};
 use crate::disk::{BlockAlignedBuffer, Disk, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -98,7 +98,7 @@ impl SpareFilePool {
     ///
     /// # Errors
     /// Returns [`WalError::Full`] if there is no disk space for the file. The log is unchanged.
-    pub fn ensure_one(&self) -> Result<(), WalError> {
+    pub fn ensure_spare_file(&self) -> Result<(), WalError> {
         if self.spare_file_count() == 0 {
             let spare = self.create(SpaceAllocation::Reserved)?;
             self.lock_pool().ready.push(spare);
@@ -116,7 +116,7 @@ impl SpareFilePool {
     }
 
     /// Returns an unused file to the pool.
-    pub(super) fn put_back(&self, spare: SpareFile) {
+    pub(super) fn return_spare_file(&self, spare: SpareFile) {
         self.lock_pool().ready.push(spare);
     }
 
@@ -128,14 +128,14 @@ impl SpareFilePool {
         if !right_size || self.spare_file_count() >= self.options.spares_max {
             return self.disk.remove(&path).map_err(WalError::io_error_mapper(name, "removing"));
         }
-        let spare = SpareFile { name: self.new_name(), file, space: SpaceAllocation::Written };
+        let spare = SpareFile { name: self.next_spare_name(), file, space: SpaceAllocation::Written };
         let renamed = self.disk.rename(&path, &self.directory.join(&spare.name));
         renamed.map_err(WalError::io_error_mapper(name, "renaming"))?;
-        self.put_back(spare);
+        self.return_spare_file(spare);
         Ok(())
     }
 
-    fn new_name(&self) -> String {
+    fn next_spare_name(&self) -> String {
         let mut pool = self.lock_pool();
         let name = format!("{SPARE_NAME_PREFIX}{:06}", pool.next);
         pool.next += 1;
@@ -143,7 +143,7 @@ impl SpareFilePool {
     }
 
     fn create(&self, space: SpaceAllocation) -> Result<SpareFile, WalError> {
-        let name = self.new_name();
+        let name = self.next_spare_name();
         let path = self.directory.join(&name);
         let created = self.disk.create(&path).and_then(|file| {
             file.allocate(self.options.segment_bytes)?;
@@ -171,7 +171,7 @@ impl SpareFilePool {
             let remaining = usize::try_from(size - offset).unwrap_or(usize::MAX);
             let chunk = &zeros.as_slice()[..zeros.len().min(remaining)];
             let write = || file.write_durable_at(chunk, offset);
-            if self.spare_file_count() > 0 { write_with_pauses(write) } else { write() }?;
+            if self.spare_file_count() > 0 { write_throttled(write) } else { write() }?;
             offset += chunk.len() as u64;
         }
         Ok(())

@@ -178,8 +178,8 @@ fn log_is_continuous_across_restarts() {
         assert_eq!(frames_only(&opened), expected_frames(0..epoch * 3));
         write(&mut opened.wal, epoch * 3..epoch * 3 + 3, 2).unwrap();
         if epoch % 2 == 0 {
-            opened.wal.commit_and_settle().unwrap();
-            opened.wal.commit_and_settle().unwrap();
+            opened.wal.commit_and_mark_complete().unwrap();
+            opened.wal.commit_and_mark_complete().unwrap();
         }
         disk.simulate_power_loss(epoch);
     }
@@ -219,7 +219,7 @@ fn exceeding_limits_is_rejected_without_side_effects() {
     let mut opened = open(&disk).unwrap();
     let error = opened.wal.append(&sample_entry(0, &vec![0; 40_000])).unwrap_err();
     assert!(matches!(error, WalError::TooLarge { bytes: 40_000, .. }), "{error}");
-    let blob = WalControl::Keep { group: TEST_GROUP, name: 1, body: &[0; KEEP_BYTES_MAX + 1] };
+    let blob = WalControl::Keep { group: TEST_GROUP, name: 1, body: &[0; CONTROL_BLOB_BYTES_MAX + 1] };
     assert!(matches!(opened.wal.append_control(&blob).unwrap_err(), WalError::TooLarge { .. }));
     write(&mut opened.wal, 0..3, 1).unwrap();
 
@@ -289,7 +289,7 @@ fn opening_from_a_checkpoint_skips_but_retains_older_segments() {
 }
 
 #[test]
-fn persistent_controls_survive_segment_release() {
+fn control_records_survive_segment_release() {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
     let (one, two) = (GroupId::new(1), GroupId::new(2));
@@ -307,8 +307,8 @@ fn persistent_controls_survive_segment_release() {
         opened.wal.append_control(control).unwrap();
     }
     opened.wal.commit().unwrap();
-    assert_eq!(opened.wal.latest_blob(one, 0), Some(b"vote".as_slice()));
-    assert_eq!(opened.wal.latest_blob(two, 0), None);
+    assert_eq!(opened.wal.latest_control_blob(one, 0), Some(b"vote".as_slice()));
+    assert_eq!(opened.wal.latest_control_blob(two, 0), None);
     for round in 0..6 {
         write(&mut opened.wal, round * 20..round * 20 + 20, 3).unwrap();
         let segment = opened.wal.current_segment();
@@ -321,7 +321,7 @@ fn persistent_controls_survive_segment_release() {
             RecordedFrame::Purge { group: 1, up_to: 5, term: 2 },
         ];
         assert_eq!(&frames_only(&opened)[..3], &expected);
-        assert_eq!(opened.wal.latest_blob(one, 0), Some(b"vote".as_slice()));
+        assert_eq!(opened.wal.latest_control_blob(one, 0), Some(b"vote".as_slice()));
     }
 }
 

@@ -1,13 +1,13 @@
 //! The log writer. Frames are staged in one aligned buffer, and a commit writes it and waits until it is
 //! durable.
 
-use super::frame::{FRAME_BYTES_MAX, FrameType, HEADER_BYTES, WalFrameHeader, WritePoint, frame_bytes};
+use super::frame::{EpochAndBatch, FRAME_BYTES_MAX, FrameType, HEADER_BYTES, WalFrameHeader, frame_bytes};
 use super::reader::WalSegmentFiles;
 use super::recovery::{FrameVisitor, SegmentScanner};
-use super::segment::{self, FIRST_BATCH, SegmentInfo, parse_segment_file_name, segment_file_name};
+use super::segment::{self, FIRST_BATCH_OFFSET, SegmentInfo, parse_segment_file_name, segment_file_name};
 use super::spares::{SpaceAllocation, SpareFile};
 use super::{
-    BODY_BYTES_MAX, FramePosition, GroupId, KEEP_BYTES_MAX, LogIndex, RecoveredFrame, SegmentNumber,
+    BODY_BYTES_MAX, CONTROL_BLOB_BYTES_MAX, FramePosition, GroupId, LogIndex, RecoveredFrame, SegmentNumber,
     SpareFilePool, VisitError, WalControl, WalEntry, WalError, WalOptions, WalReader, WalRecovery,
 };
 use crate::background::WRITE_CHUNK_BYTES;
@@ -26,7 +26,7 @@ pub struct Wal {
     spares: Arc<SpareFilePool>,
     end: WritePosition,
     staging: StagedBatch,
-    persistent_controls: PersistentControls,
+    persistent_controls: PersistentControlRecords,
     /// Whether data written after the last batch proves that the batch is complete.
     settled: bool,
     /// The error after which the state of the log is unknown.
@@ -44,7 +44,7 @@ struct WritePosition {
     /// The end of the file's previously written space. Space after it may only be preallocated.
     written: u64,
     /// The epoch and batch of the frames being staged.
-    when: WritePoint,
+    when: EpochAndBatch,
 }
 
 impl WritePosition {
@@ -53,9 +53,16 @@ impl WritePosition {
     fn before_first_segment(spares: &SpareFilePool) -> Result<Self, WalError> {
         let spare = spares.take_or_create()?;
         let file = Arc::clone(&spare.file);
-        spares.put_back(spare);
+        spares.return_spare_file(spare);
         let segment = SegmentNumber::new(SegmentNumber::FIRST.get() - 1);
-        Ok(Self { segment, file, limit: 0, offset: 0, written: 0, when: WritePoint { epoch: 1, batch: 1 } })
+        Ok(Self {
+            segment,
+            file,
+            limit: 0,
+            offset: 0,
+            written: 0,
+            when: EpochAndBatch { epoch: 1, batch: 1 },
+        })
     }
 }
 
@@ -87,12 +94,12 @@ struct StagedBatch {
 
 /// The control records that must outlive the segments in which they were written.
 #[derive(Default)]
-struct PersistentControls {
+struct PersistentControlRecords {
     blobs: BTreeMap<(GroupId, u16), Vec<u8>>,
     purged: BTreeMap<GroupId, (LogIndex, u64)>,
 }
 
-impl PersistentControls {
+impl PersistentControlRecords {
     fn apply_control(&mut self, control: &WalControl<'_>) {
         match *control {
             WalControl::Keep { group, name, body } => {
@@ -143,7 +150,7 @@ impl Wal {
         let names = disk.list(directory).map_err(WalError::io_error_mapper(&directory_name, "listing"))?;
         let (covered, live) = partition_segments(&names, from)?;
 
-        let mut persistent_controls = PersistentControls::default();
+        let mut persistent_controls = PersistentControlRecords::default();
         let mut observe = |position: FramePosition, found: RecoveredFrame<'_>| {
             if let RecoveredFrame::Control(control) = &found {
                 persistent_controls.apply_control(control);
@@ -245,7 +252,8 @@ impl Wal {
             WalControl::Keep { body, .. } => body,
             WalControl::Truncate { .. } | WalControl::Purge { .. } | WalControl::Forget { .. } => &[],
         };
-        let position = self.append_frame(WalFrameHeader::for_control(control), body, KEEP_BYTES_MAX)?;
+        let position =
+            self.append_frame(WalFrameHeader::for_control(control), body, CONTROL_BLOB_BYTES_MAX)?;
         self.persistent_controls.apply_control(control);
         Ok(position)
     }
@@ -258,7 +266,7 @@ impl Wal {
     ) -> Result<FramePosition, WalError> {
         self.check_not_poisoned()?;
         let bytes = body.len();
-        let segment_capacity = self.options.segment_bytes - FIRST_BATCH;
+        let segment_capacity = self.options.segment_bytes - FIRST_BATCH_OFFSET;
         let limit = limit.min(usize::try_from(segment_capacity).unwrap_or(usize::MAX) - HEADER_BYTES);
         if bytes > limit {
             return Err(WalError::TooLarge { bytes, limit });
@@ -300,7 +308,7 @@ impl Wal {
     ///
     /// # Errors
     /// Returns the same errors as [`Self::commit`].
-    pub fn commit_and_settle(&mut self) -> Result<(), WalError> {
+    pub fn commit_and_mark_complete(&mut self) -> Result<(), WalError> {
         self.commit()?;
         // If the segment has no space for another block, the next segment settles it.
         if self.settled || self.remaining_bytes() < BLOCK_BYTES as u64 {
@@ -324,7 +332,7 @@ impl Wal {
     }
 
     /// Returns a group's latest blob with this name, if there is one.
-    pub fn latest_blob(&self, group: GroupId, name: u16) -> Option<&[u8]> {
+    pub fn latest_control_blob(&self, group: GroupId, name: u16) -> Option<&[u8]> {
         self.persistent_controls.blobs.get(&(group, name)).map(Vec::as_slice)
     }
 
@@ -427,13 +435,13 @@ impl Wal {
     fn rotate_segment(&mut self) -> Result<(), WalError> {
         assert!(self.staging.used == 0, "a batch must not span segments");
         let spare = self.spares.take_or_create()?;
-        let rotated = self.rotate_into(spare);
+        let rotated = self.rotate_into_spare(spare);
         self.poison_on_error(rotated)
     }
 
     /// Writes the header and the persistent control records durably to the spare file, then renames it to
     /// make it the new segment.
-    fn rotate_into(&mut self, spare: SpareFile) -> Result<(), WalError> {
+    fn rotate_into_spare(&mut self, spare: SpareFile) -> Result<(), WalError> {
         let segment = self.end.segment.next();
         let name = segment_file_name(segment);
         let (limit, when) = (self.options.segment_bytes, self.end.when);
@@ -443,16 +451,16 @@ impl Wal {
             .file
             .write_durable_at(block.as_slice(), 0)
             .map_err(WalError::io_error_mapper(&name, "writing"))?;
-        let written = if spare.space == SpaceAllocation::Written { limit } else { FIRST_BATCH };
+        let written = if spare.space == SpaceAllocation::Written { limit } else { FIRST_BATCH_OFFSET };
         self.end = WritePosition {
             segment,
             file: Arc::clone(&spare.file),
             limit,
-            offset: FIRST_BATCH,
+            offset: FIRST_BATCH_OFFSET,
             written,
             when,
         };
-        self.rewrite_controls()?;
+        self.rewrite_control_records()?;
         let renamed = self.disk.rename(&self.directory.join(&spare.name), &self.directory.join(&name));
         renamed.map_err(WalError::io_error_mapper(&name, "naming"))?;
         self.sync_directory()?;
@@ -463,7 +471,7 @@ impl Wal {
 
     /// Rewrites the persistent control records into the current segment, so that older segments can be
     /// released.
-    fn rewrite_controls(&mut self) -> Result<(), WalError> {
+    fn rewrite_control_records(&mut self) -> Result<(), WalError> {
         let persistent_controls = core::mem::take(&mut self.persistent_controls);
         for control in persistent_controls.controls() {
             let body = match control {
@@ -536,11 +544,12 @@ fn recover(
         recovered.segments.insert(segment, Arc::clone(&file));
         let info = SegmentInfo::read(file.as_ref(), segment, options.identity)?;
         if let Some(segment_file) = previous.replace(SegmentFile { name, file, info }) {
-            segment_file.read_before(&info, options.identity, &mut recovered.recovery, visit)?;
+            segment_file.read_up_to_next_segment(&info, options.identity, &mut recovered.recovery, visit)?;
         }
     }
     if let Some(segment_file) = previous {
-        recovered.end = Some(segment_file.read_last(options.identity, &mut recovered.recovery, visit)?);
+        recovered.end =
+            Some(segment_file.read_last_segment(options.identity, &mut recovered.recovery, visit)?);
     }
     Ok(recovered)
 }
@@ -586,7 +595,7 @@ struct SegmentFile {
 
 impl SegmentFile {
     /// Reads the segment up to the end offset that `next` records.
-    fn read_before(
+    fn read_up_to_next_segment(
         &self,
         next: &SegmentInfo,
         identity: u64,
@@ -621,7 +630,7 @@ impl SegmentFile {
     }
 
     /// Reads the last segment up to its tail.
-    fn read_last(
+    fn read_last_segment(
         self,
         identity: u64,
         recovery: &mut WalRecovery,
@@ -632,7 +641,7 @@ impl SegmentFile {
         recovery.torn = scanner.scan_to_tail(visit)?;
         scanner.add_totals_to(recovery);
         self.rewrite_last_batch(scanner.batch_start, scanner.offset)?;
-        let when = WritePoint { epoch: scanner.when.epoch + 1, batch: scanner.when.batch + 1 };
+        let when = EpochAndBatch { epoch: scanner.when.epoch + 1, batch: scanner.when.batch + 1 };
         let (offset, is_mid_batch) = (scanner.offset, scanner.is_mid_batch);
         let limit = self.info.bytes;
         Ok((WritePosition { segment, file: self.file, limit, offset, written: offset, when }, is_mid_batch))

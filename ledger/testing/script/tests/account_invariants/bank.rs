@@ -13,7 +13,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The bank's cash account, which has no balance limit.
-pub(super) const CASH: u128 = 1;
+pub(super) const CASH_ACCOUNT_ID: u128 = 1;
 
 /// Credits less debits, for each account where they differ.
 pub(super) type Balances = BTreeMap<u128, i128>;
@@ -22,7 +22,7 @@ pub(super) struct Bank {
     pub(super) book: Book,
     pub(super) today: Day,
     /// Whether one command closes several days.
-    pub(super) closes_at_once: bool,
+    pub(super) closes_days_in_one_command: bool,
     clock: u64,
     ledger: LedgerCode,
 }
@@ -30,10 +30,11 @@ pub(super) struct Bank {
 impl Bank {
     pub(super) fn new(today: Day, ledger: u32, behaviour: Behaviour) -> Self {
         let ledger = LedgerCode::new(ledger);
-        let mut bank = Self { book: Book::new(), today, closes_at_once: false, clock: 1_000, ledger };
+        let mut bank =
+            Self { book: Book::new(), today, closes_days_in_one_command: false, clock: 1_000, ledger };
         bank.book.behave(behaviour);
         bank.close_through(today.plus_days(-1).unwrap());
-        bank.open(CASH, AccountFlags::NONE);
+        bank.open(CASH_ACCOUNT_ID, AccountFlags::NONE);
         bank
     }
 
@@ -56,8 +57,8 @@ impl Bank {
     }
 
     /// Pays an amount from the cash account, or to it if the amount is negative.
-    pub(super) fn credit(&mut self, id: u128, account: u128, amount: i128) -> Transfer {
-        let (from, to) = if amount < 0 { (account, CASH) } else { (CASH, account) };
+    pub(super) fn transfer_from_cash(&mut self, id: u128, account: u128, amount: i128) -> Transfer {
+        let (from, to) = if amount < 0 { (account, CASH_ACCOUNT_ID) } else { (CASH_ACCOUNT_ID, account) };
         let transfer = Transfer {
             id: TransferId::new(id),
             debit_account_id: AccountId::new(from),
@@ -116,26 +117,30 @@ impl Bank {
     pub(super) fn advance_to(&mut self, day: Day, mut before_close: impl FnMut(&Self)) {
         while self.today < day {
             before_close(self);
-            self.close_through(if self.closes_at_once { day.plus_days(-1).unwrap() } else { self.today });
+            self.close_through(if self.closes_days_in_one_command {
+                day.plus_days(-1).unwrap()
+            } else {
+                self.today
+            });
         }
     }
 
     pub(super) fn balance(&self, account: u128) -> i128 {
-        self.book.account(AccountId::new(account)).as_ref().map_or(0, net)
+        self.book.account(AccountId::new(account)).as_ref().map_or(0, net_credit_balance)
     }
 
     pub(super) fn balances(&self) -> Balances {
         let accounts = self.book.query_accounts(&QueryFilter { limit: 1_000, ..QueryFilter::default() });
         assert!(!accounts.is_empty());
-        let balances = accounts.iter().map(|account| (account.id.get(), net(account)));
+        let balances = accounts.iter().map(|account| (account.id.get(), net_credit_balance(account)));
         balances.filter(|(_, balance)| *balance != 0).collect()
     }
 }
 
-pub(super) fn signed(amount: Amount) -> i128 {
+pub(super) fn amount_as_i128(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap()
 }
 
-fn net(account: &Account) -> i128 {
-    signed(account.credits_posted) - signed(account.debits_posted)
+fn net_credit_balance(account: &Account) -> i128 {
+    amount_as_i128(account.credits_posted) - amount_as_i128(account.debits_posted)
 }

@@ -14,14 +14,14 @@ use fen_terms::Day;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-const SAVER: u128 = 2;
-const PRODUCT: u128 = 301;
+const DEPOSITOR_ACCOUNT_ID: u128 = 2;
+const PRODUCT_ID: u128 = 301;
 /// The number of days on which events happen. The deposit is closed after the last late credit has arrived.
-const EVENT_DAYS: i64 = 130;
-const LATE_DAYS_MAX: i64 = 50;
+const EVENT_PERIOD_DAYS: i64 = 130;
+const CREDIT_DELAY_DAYS_MAX: i64 = 50;
 
 #[derive(Clone, Copy, Debug)]
-enum Event {
+enum DepositEvent {
     /// A credit that some runs book this many days late.
     Credit(i128, i64),
     Debit(i128),
@@ -32,18 +32,18 @@ enum Event {
 }
 
 #[derive(Debug)]
-struct Sequence {
+struct DepositScenario {
     product: Value,
     /// Whether interest is proportional to a positive balance, so that the ledger can backdate a credit.
     is_linear: bool,
     starts_on: Day,
     /// The events, each with its number of days after the opening.
-    events: Vec<(i64, Event)>,
+    events: Vec<(i64, DepositEvent)>,
 }
 
 /// The ways to run a sequence.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Variant {
+enum RunVariant {
     /// Every event on time and no mistakes, closing one day at a time.
     Plain,
     DaysAtOnce,
@@ -62,32 +62,32 @@ fn random_product(rng: &mut Rng, is_linear: bool) -> Value {
     if product.get("charges").is_some() {
         product["charges"]["free_payments"] = json!(rng.between(0, 2));
     }
-    (product["op"], product["id"]) = (json!("put_deposit_product"), json!(PRODUCT.to_string()));
+    (product["op"], product["id"]) = (json!("put_deposit_product"), json!(PRODUCT_ID.to_string()));
     product
 }
 
-impl Sequence {
+impl DepositScenario {
     fn random(seed: u64) -> Self {
         let (rng, is_linear) = (&mut Rng(seed), seed.is_multiple_of(2));
         let product = random_product(rng, is_linear);
         let starts_on = Day::parse("2026-01-01").unwrap().plus_days(rng.between(0, 364)).unwrap();
         let (may_overdraw, mut balance) = (is_linear || product.get("overdraft").is_some(), 1_000_000);
-        let mut days: Vec<i64> = (0..10).map(|_| rng.between(1, EVENT_DAYS)).collect();
+        let mut days: Vec<i64> = (0..10).map(|_| rng.between(1, EVENT_PERIOD_DAYS)).collect();
         days.sort_unstable();
-        let mut events = vec![(0, Event::Credit(balance, 0))];
+        let mut events = vec![(0, DepositEvent::Credit(balance, 0))];
         for day in days {
             let amount = i128::from(rng.between(1, 2_000_000));
             let debit = if may_overdraw { amount } else { (amount % (balance / 2)).max(1) };
             let event = match rng.between(0, 7) {
-                0..=2 => Event::Credit(amount, rng.between(0, LATE_DAYS_MAX)),
-                3 | 4 => Event::Debit(debit),
-                5 if product.get("annual_rate").is_some() => Event::Rate(rng.between(1, 12)),
-                _ => Event::Mistake(if rng.one_in(2) { amount } else { -debit }),
+                0..=2 => DepositEvent::Credit(amount, rng.between(0, CREDIT_DELAY_DAYS_MAX)),
+                3 | 4 => DepositEvent::Debit(debit),
+                5 if product.get("annual_rate").is_some() => DepositEvent::Rate(rng.between(1, 12)),
+                _ => DepositEvent::Mistake(if rng.one_in(2) { amount } else { -debit }),
             };
             balance += match event {
-                Event::Credit(amount, _) => amount,
-                Event::Debit(amount) => -amount,
-                Event::Mistake(_) | Event::Rate(_) => 0,
+                DepositEvent::Credit(amount, _) => amount,
+                DepositEvent::Debit(amount) => -amount,
+                DepositEvent::Mistake(_) | DepositEvent::Rate(_) => 0,
             };
             events.push((day, event));
         }
@@ -101,61 +101,79 @@ impl Sequence {
     fn open(&self, behaviour: Behaviour) -> Bank {
         let ledger = u32::try_from(self.product["ledger"].as_u64().unwrap()).unwrap();
         let mut bank = Bank::new(self.starts_on, ledger, behaviour);
-        bank.open(SAVER, AccountFlags::NONE);
+        bank.open(DEPOSITOR_ACCOUNT_ID, AccountFlags::NONE);
         bank.send(&self.product);
-        bank.send(&json!({"op": "open_deposit", "account_id": SAVER, "product_id": PRODUCT,
-            "effective_on": self.starts_on.to_string()}));
+        bank.send(
+            &json!({"op": "open_deposit", "account_id": DEPOSITOR_ACCOUNT_ID, "product_id": PRODUCT_ID,
+            "effective_on": self.starts_on.to_string()}),
+        );
         bank
     }
 
-    fn run(&self, variant: Variant, behaviour: Behaviour) -> RunResult {
+    fn run(&self, variant: RunVariant, behaviour: Behaviour) -> RunResult {
         let (mut bank, mut run) = (self.open(behaviour), RunResult::default());
-        bank.closes_at_once = variant == Variant::DaysAtOnce;
-        let mut record_day = |bank: &Bank| run.closing_balances.push((bank.today, bank.balance(SAVER)));
-        let booked_on = |(day, event): (i64, Event)| match event {
-            Event::Credit(_, late_days) if variant == Variant::LateCredits => day + late_days,
-            Event::Credit(..) | Event::Debit(_) | Event::Mistake(_) | Event::Rate(_) => day,
+        bank.closes_days_in_one_command = variant == RunVariant::DaysAtOnce;
+        let mut record_day =
+            |bank: &Bank| run.closing_balances.push((bank.today, bank.balance(DEPOSITOR_ACCOUNT_ID)));
+        let booked_on = |(day, event): (i64, DepositEvent)| match event {
+            DepositEvent::Credit(_, late_days) if variant == RunVariant::LateCredits => day + late_days,
+            DepositEvent::Credit(..)
+            | DepositEvent::Debit(_)
+            | DepositEvent::Mistake(_)
+            | DepositEvent::Rate(_) => day,
         };
-        let mut events: Vec<(u128, (i64, Event))> = (1..).zip(self.events.iter().copied()).collect();
+        let mut events: Vec<(u128, (i64, DepositEvent))> = (1..).zip(self.events.iter().copied()).collect();
         events.sort_by_key(|(_, event)| booked_on(*event));
         for (id, (day, event)) in events {
             bank.advance_to(self.day(booked_on((day, event))), &mut record_day);
-            self.book_event(&mut bank, (id, self.day(day)), event, variant);
+            self.post_deposit_event(&mut bank, (id, self.day(day)), event, variant);
             run.books.push(bank.balances());
         }
-        bank.advance_to(self.day(EVENT_DAYS + LATE_DAYS_MAX + 1), &mut record_day);
+        bank.advance_to(self.day(EVENT_PERIOD_DAYS + CREDIT_DELAY_DAYS_MAX + 1), &mut record_day);
         run.books.push(bank.balances());
-        bank.send(&json!({"op": "close_deposit", "account_id": SAVER}));
-        let at_closing = bank.balance(SAVER);
-        bank.closes_at_once = true;
+        bank.send(&json!({"op": "close_deposit", "account_id": DEPOSITOR_ACCOUNT_ID}));
+        let at_closing = bank.balance(DEPOSITOR_ACCOUNT_ID);
+        bank.closes_days_in_one_command = true;
         bank.advance_to(bank.today.plus_days(100).unwrap(), |_| ());
-        let view = bank.book.deposit(AccountId::new(SAVER)).unwrap();
+        let view = bank.book.deposit(AccountId::new(DEPOSITOR_ACCOUNT_ID)).unwrap();
         let accrued = [DepositRole::InterestPayable, DepositRole::InterestReceivable]
-            .map(|role| bank.balance(deposit_control_account(PRODUCT, role).get()));
-        assert_eq!((bank.balance(SAVER), view.accrued, accrued), (at_closing, 0, [0, 0]), "D5: {self:?}");
+            .map(|role| bank.balance(deposit_control_account(PRODUCT_ID, role).get()));
+        assert_eq!(
+            (bank.balance(DEPOSITOR_ACCOUNT_ID), view.accrued, accrued),
+            (at_closing, 0, [0, 0]),
+            "D5: {self:?}"
+        );
         run.books.push(bank.balances());
-        run.interest = -bank.balance(deposit_control_account(PRODUCT, DepositRole::InterestExpense).get());
+        run.interest = -bank.balance(deposit_control_account(PRODUCT_ID, DepositRole::InterestExpense).get());
         run
     }
 
-    fn book_event(&self, bank: &mut Bank, (id, value_on): (u128, Day), event: Event, variant: Variant) {
+    fn post_deposit_event(
+        &self,
+        bank: &mut Bank,
+        (id, value_on): (u128, Day),
+        event: DepositEvent,
+        variant: RunVariant,
+    ) {
         match event {
-            Event::Credit(amount, _) => {
-                bank.credit(id, SAVER, amount);
+            DepositEvent::Credit(amount, _) => {
+                bank.transfer_from_cash(id, DEPOSITOR_ACCOUNT_ID, amount);
                 if value_on < bank.today {
-                    bank.send(&json!({"op": "value_transfer", "account_id": SAVER, "transfer_id": id,
-                        "value_on": value_on.to_string()}));
+                    bank.send(
+                        &json!({"op": "value_transfer", "account_id": DEPOSITOR_ACCOUNT_ID, "transfer_id": id,
+                        "value_on": value_on.to_string()}),
+                    );
                 }
             }
-            Event::Debit(amount) => {
-                bank.credit(id, SAVER, -amount);
+            DepositEvent::Debit(amount) => {
+                bank.transfer_from_cash(id, DEPOSITOR_ACCOUNT_ID, -amount);
             }
-            Event::Mistake(amount) if variant == Variant::WithMistakes => {
-                let payment = bank.credit(id, SAVER, amount);
+            DepositEvent::Mistake(amount) if variant == RunVariant::WithMistakes => {
+                let payment = bank.transfer_from_cash(id, DEPOSITOR_ACCOUNT_ID, amount);
                 bank.reverse(&payment);
             }
-            Event::Mistake(_) => {}
-            Event::Rate(percent) => {
+            DepositEvent::Mistake(_) => {}
+            DepositEvent::Rate(percent) => {
                 let mut product = self.product.clone();
                 product["annual_rate"] = json!(percent.to_string());
                 bank.send(&product);
@@ -173,9 +191,9 @@ impl Sequence {
             (*last_day, *sum) = (*day, *sum + balance.max(&0));
         }
         let rate_on = |on: Day| {
-            let rate = |(day, event): &(i64, Event)| match event {
-                Event::Rate(percent) => (self.day(*day) <= on).then_some(*percent),
-                Event::Credit(..) | Event::Debit(_) | Event::Mistake(_) => None,
+            let rate = |(day, event): &(i64, DepositEvent)| match event {
+                DepositEvent::Rate(percent) => (self.day(*day) <= on).then_some(*percent),
+                DepositEvent::Credit(..) | DepositEvent::Debit(_) | DepositEvent::Mistake(_) => None,
             };
             i128::from(self.events.iter().rev().find_map(rate).unwrap_or(6))
         };
@@ -195,8 +213,12 @@ struct RunResult {
 
 /// Describes the violation if late credits changed the interest by more than the rounding of the postings and
 /// corrections.
-fn violates_d3(sequence: &Sequence, timely: &RunResult, behaviour: Behaviour) -> Option<String> {
-    let late = sequence.run(Variant::LateCredits, behaviour).interest;
+fn backdated_interest_mismatch(
+    sequence: &DepositScenario,
+    timely: &RunResult,
+    behaviour: Behaviour,
+) -> Option<String> {
+    let late = sequence.run(RunVariant::LateCredits, behaviour).interest;
     // A documented limitation: the correction itself earns interest on overdrawn days, at up to 12 % a year.
     let overdrawn_days = timely.closing_balances.iter().filter(|(_, balance)| *balance < 0).count();
     let on_correction = timely.interest * i128::try_from(overdrawn_days).unwrap() * 12 / 36_500;
@@ -208,10 +230,10 @@ fn violates_d3(sequence: &Sequence, timely: &RunResult, behaviour: Behaviour) ->
 fn deposits_follow_the_accounting_rules() {
     let mut failures = Vec::new();
     for seed in super::seeds() {
-        let sequence = Sequence::random(seed);
-        let plain = sequence.run(Variant::Plain, Behaviour::NEWEST);
+        let sequence = DepositScenario::random(seed);
+        let plain = sequence.run(RunVariant::Plain, Behaviour::NEWEST);
         let mut fail = |message: String| failures.push(format!("seed {seed}: {message}\n{sequence:?}"));
-        for (rule, variant) in [("D1", Variant::DaysAtOnce), ("D2", Variant::WithMistakes)] {
+        for (rule, variant) in [("D1", RunVariant::DaysAtOnce), ("D2", RunVariant::WithMistakes)] {
             let books = sequence.run(variant, Behaviour::NEWEST).books;
             if let Some((actual, expected)) = books.iter().zip(&plain.books).find(|(one, other)| one != other)
             {
@@ -219,7 +241,7 @@ fn deposits_follow_the_accounting_rules() {
             }
         }
         if sequence.is_linear {
-            if let Some(message) = violates_d3(&sequence, &plain, Behaviour::NEWEST) {
+            if let Some(message) = backdated_interest_mismatch(&sequence, &plain, Behaviour::NEWEST) {
                 fail(format!("D3: {message}"));
             }
             let expected = sequence.expected_interest(&plain.closing_balances);
@@ -233,10 +255,15 @@ fn deposits_follow_the_accounting_rules() {
 
 /// Behaviour version 5 pays interest on a backdated credit for days on which the account was overdrawn.
 #[test]
-fn d3_detects_the_defect_of_behaviour_version_5() {
+fn backdated_interest_check_detects_behaviour_version_5_defect() {
     let detects = |seed: u64| {
-        let sequence = Sequence::random(seed);
-        violates_d3(&sequence, &sequence.run(Variant::Plain, Behaviour::FIFTH), Behaviour::FIFTH).is_some()
+        let sequence = DepositScenario::random(seed);
+        backdated_interest_mismatch(
+            &sequence,
+            &sequence.run(RunVariant::Plain, Behaviour::FIFTH),
+            Behaviour::FIFTH,
+        )
+        .is_some()
     };
     assert!((0..100).step_by(2).any(detects));
 }

@@ -1,6 +1,6 @@
 //! The interest that advance payments save in an early settlement, calculated day by day from a loan's events.
 
-use super::scenario::Observation;
+use super::scenario::ObservedLoanState;
 use fen_book::loan::contract::{InterestOn, SettlementDay};
 use fen_book::loan::event::{Event, EventKind};
 use fen_book::loan::money::Money;
@@ -8,7 +8,7 @@ use fen_book::loan::row::{Row, RowKind};
 use fen_terms::{Accruing, Day, InterestMethod, Percent, Rate};
 
 /// Returns the events that set a rate, in the order in which they apply.
-pub(crate) fn rate_changes(state: &Observation) -> Vec<(&Event, Percent)> {
+pub(crate) fn rate_changes(state: &ObservedLoanState) -> Vec<(&Event, Percent)> {
     let mut rates = Vec::new();
     for event in &state.loan.events {
         if let EventKind::ChangeRate { rate } | EventKind::Restructure { rate: Some(rate), .. } = event.kind {
@@ -20,7 +20,7 @@ pub(crate) fn rate_changes(state: &Observation) -> Vec<(&Event, Percent)> {
 }
 
 /// Returns the principal that bears no interest on a day because it was paid, beyond what was due by then.
-fn paid_ahead(state: &Observation, day: Day) -> Money {
+fn principal_paid_in_advance(state: &ObservedLoanState, day: Day) -> Money {
     let is_credit = |id| {
         let mut events = state.loan.events.iter().filter(|event| event.id == id);
         events.any(|event| matches!(event.kind, EventKind::Chargeback { .. } | EventKind::Refund { .. }))
@@ -36,7 +36,7 @@ fn paid_ahead(state: &Observation, day: Day) -> Money {
 
 /// Returns whether the events, in the order in which they apply, ever left no principal. After backdating or a
 /// reversal, no view may have shown that.
-pub(crate) fn was_repaid(state: &Observation) -> bool {
+pub(crate) fn was_ever_fully_repaid(state: &ObservedLoanState) -> bool {
     let mut principal = Money::ZERO;
     state.view.effects.iter().any(|(id, effect)| {
         let kind = state.loan.events.iter().find(|event| event.id == *id).map(|event| &event.kind);
@@ -51,7 +51,7 @@ pub(crate) fn was_repaid(state: &Observation) -> bool {
 }
 
 /// Returns the current period's interest, up to today, on the principal that was paid in advance.
-pub(crate) fn settlement_saving(state: &Observation) -> Money {
+pub(crate) fn interest_saved_by_prepayment(state: &ObservedLoanState) -> Money {
     let (view, contract) = (&state.view, &state.loan.contract);
     let terms = &contract.terms;
     let follows_schedule =
@@ -71,7 +71,8 @@ pub(crate) fn settlement_saving(state: &Observation) -> Money {
         let accruing = Accruing { rate, day_count: terms.day_count, accrual: terms.accrual };
         let factor = accruing.factor(&span, day, day.plus_days(1).unwrap());
         millionths +=
-            paid_ahead(state, day).to_amount().get() * 1_000_000 * factor.numerator() / factor.denominator();
+            principal_paid_in_advance(state, day).to_amount().get() * 1_000_000 * factor.numerator()
+                / factor.denominator();
     }
     Money::from_minor(millionths / 1_000_000)
 }

@@ -1,8 +1,8 @@
 //! Compares the general ledger with the JSON form of a loan, from which `fen export` copies its loan and
 //! instalment tables.
 
-use super::invariants::{Check, bank_share};
-use super::scenario::Observation;
+use super::invariants::{InvariantResult, bank_share_after_funders};
+use super::scenario::ObservedLoanState;
 use fen_book::loan::control::Role;
 use fen_book::loan::money::{Money, Parts};
 use fen_book::loan::product::Product;
@@ -15,8 +15,12 @@ fn parts(amounts: &ComponentAmounts) -> Parts {
     Parts { principal, interest, fees, penalties }
 }
 
-pub(crate) fn export_agrees(loan: &LoanResponse, state: &Observation, product: &Product) -> Check {
-    let Observation { view, ledger, .. } = state;
+pub(crate) fn export_matches_general_ledger(
+    loan: &LoanResponse,
+    state: &ObservedLoanState,
+    product: &Product,
+) -> InvariantResult {
+    let ObservedLoanState { view, ledger, .. } = state;
     let owed = loan.owed_today.unwrap();
     // The export fails on a negative amount.
     let rows = loan.instalments.iter().flat_map(|row| [row.due, row.paid, row.outstanding]);
@@ -34,7 +38,7 @@ pub(crate) fn export_agrees(loan: &LoanResponse, state: &Observation, product: &
     let (all, overdue) = (sum(&|_| true), sum(&|row| row.due_on < loan.as_of));
     require!(overdue == parts(&loan.overdue), "the overdue instalments total {overdue:?}");
     require!(
-        bank_share(product, all.principal) == ledger[Role::Principal].get()
+        bank_share_after_funders(product, all.principal) == ledger[Role::Principal].get()
             && all.penalties == ledger[Role::PenaltyReceivable],
         "the instalments total {all:?}: {ledger:?}"
     );

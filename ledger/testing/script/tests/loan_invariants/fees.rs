@@ -1,7 +1,7 @@
 //! Invariants of instalment fees and late fees.
 
-use super::invariants::{Check, Invariant, Transition};
-use super::scenario::Observation;
+use super::invariants::{Invariant, InvariantResult, LoanTransition};
+use super::scenario::ObservedLoanState;
 use fen_book::Behaviour;
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
@@ -24,14 +24,14 @@ pub(crate) fn current_instalment_fee(view: &LoanView) -> Money {
 
 /// A rescheduling loses no fee or penalty that was charged. It adds only the fees of instalments that it
 /// makes due today, or to which it allocates an advance payment.
-fn rescheduling_keeps_charges(step: &Transition<'_>) -> Check {
+fn rescheduling_keeps_charges(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
-    if !step.is_any_op_today(&["reschedule"]) || before.given_up.is_some() || before.owner.is_some() {
+    if !step.is_one_of_events_today(&["reschedule"]) || before.given_up.is_some() || before.owner.is_some() {
         return Ok(());
     }
     let [was, is] = [before, after].map(|view| view.outstanding.penalties + view.paid.penalties);
     require!(was == is, "penalties of {was:?} became {is:?}");
-    let earned = |state: &Observation| state.ledger[Role::FeeReceivable] + state.view.paid.fees;
+    let earned = |state: &ObservedLoanState| state.ledger[Role::FeeReceivable] + state.view.paid.fees;
     let due_today = |view: &LoanView| -> Money {
         view.rows.iter().filter(|row| row.due_on == view.as_of).map(|row| row.fee_planned).sum()
     };
@@ -42,9 +42,9 @@ fn rescheduling_keeps_charges(step: &Transition<'_>) -> Check {
 }
 
 /// Day-end adds no fee but the late fee, once, to each instalment that stays unpaid for long enough.
-fn late_fee_is_charged_once(step: &Transition<'_>) -> Check {
+fn late_fee_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
-    if step.operation.is_some() || step.reprices_past() {
+    if step.operation.is_some() || step.changes_rate_retroactively() {
         return Ok(());
     }
     for (was, row) in before.rows.iter().zip(&after.rows).filter(|(was, row)| was.key == row.key) {

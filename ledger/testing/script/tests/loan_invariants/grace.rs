@@ -1,21 +1,21 @@
 //! Invariants of interest-free periods and of deferred interest, and the instalments that they cover.
 
-use super::invariants::{Check, Invariant, Transition};
-use super::scenario::Observation;
+use super::invariants::{Invariant, InvariantResult, LoanTransition};
+use super::scenario::ObservedLoanState;
 use fen_book::loan::control::Role;
 use fen_book::loan::event::EventKind;
 use fen_book::loan::row::{Row, RowKind};
 use fen_terms::Day;
 
-pub(crate) const GRACE_INVARIANTS: [Invariant; 1] = [("L3", free_periods_cost_nothing)];
+pub(crate) const GRACE_INVARIANTS: [Invariant; 1] = [("L3", no_interest_in_interest_free_periods)];
 
-fn instalments(state: &Observation) -> Vec<&Row> {
+fn instalments(state: &ObservedLoanState) -> Vec<&Row> {
     state.view.rows.iter().filter(|row| row.kind == RowKind::Instalment).collect()
 }
 
 /// Returns whether an instalment may be among the first `count` of a schedule. A draw after the last due date
 /// starts a new schedule, which the rows do not distinguish from a draw on an earlier due date.
-fn may_be_among_first(state: &Observation, row: &Row, count: u16) -> bool {
+fn may_be_in_first_instalments(state: &ObservedLoanState, row: &Row, count: u16) -> bool {
     let rows = instalments(state);
     let draws = || {
         let draws = state.loan.events.iter().filter(|event| matches!(event.kind, EventKind::Disburse { .. }));
@@ -32,29 +32,29 @@ fn may_be_among_first(state: &Observation, row: &Row, count: u16) -> bool {
     (0..=ordinal).rev().take(usize::from(count)).any(may_start)
 }
 
-pub(crate) fn may_be_free(state: &Observation, row: &Row) -> bool {
-    may_be_among_first(state, row, state.loan.contract.terms.grace.interest_free)
+pub(crate) fn may_be_interest_free(state: &ObservedLoanState, row: &Row) -> bool {
+    may_be_in_first_instalments(state, row, state.loan.contract.terms.grace.interest_free)
 }
 
-pub(crate) fn may_be_deferred(state: &Observation, row: &Row) -> bool {
-    may_be_among_first(state, row, state.loan.contract.terms.grace.interest)
+pub(crate) fn may_defer_interest(state: &ObservedLoanState, row: &Row) -> bool {
+    may_be_in_first_instalments(state, row, state.loan.contract.terms.grace.interest)
 }
 
 /// Returns the end of the last period that may be free of interest.
-pub(crate) fn free_until(state: &Observation) -> Option<Day> {
-    instalments(state).into_iter().rfind(|row| may_be_free(state, row)).map(|row| row.due_on)
+pub(crate) fn interest_free_until(state: &ObservedLoanState) -> Option<Day> {
+    instalments(state).into_iter().rfind(|row| may_be_interest_free(state, row)).map(|row| row.due_on)
 }
 
 /// Returns whether an instalment may bill the interest of days up to today that earlier ones deferred.
-pub(crate) fn may_bill_past_days(state: &Observation, row: &Row) -> bool {
+pub(crate) fn may_bill_deferred_interest(state: &ObservedLoanState, row: &Row) -> bool {
     let earlier = instalments(state).into_iter().rev().filter(|earlier| earlier.due_on < row.due_on);
-    let mut deferring = earlier.take_while(|earlier| may_be_deferred(state, earlier));
+    let mut deferring = earlier.take_while(|earlier| may_defer_interest(state, earlier));
     deferring.any(|earlier| earlier.from <= state.view.as_of || earlier.interest_settled.is_positive())
 }
 
 /// Until the interest-free periods end, no interest is owed, paid or earned. A new schedule may end them early.
-fn free_periods_cost_nothing(step: &Transition<'_>) -> Check {
-    let Observation { view, loan, ledger, .. } = step.after;
+fn no_interest_in_interest_free_periods(step: &LoanTransition<'_>) -> InvariantResult {
+    let ObservedLoanState { view, loan, ledger, .. } = step.after;
     let may_have_ended = loan.events.iter().any(|event| {
         matches!(event.kind, EventKind::Restructure { .. } | EventKind::Reamortise)
             || matches!(event.kind, EventKind::ShiftDueDate { from, .. } if from <= event.effective_on)

@@ -1,10 +1,12 @@
 //! The loan invariants of `docs/loans.md`, as functions of what a client can observe before and after a
 //! step. None of them calls the code that calculates a loan.
 
-use super::advance::{rate_changes, settlement_saving};
+use super::advance::{interest_saved_by_prepayment, rate_changes};
 use super::fees::current_instalment_fee;
-use super::grace::{free_until, may_be_deferred, may_be_free, may_bill_past_days};
-use super::scenario::{Observation, Operation};
+use super::grace::{
+    interest_free_until, may_be_interest_free, may_bill_deferred_interest, may_defer_interest,
+};
+use super::scenario::{ObservedLoanState, Operation};
 use fen_book::Behaviour;
 use fen_book::loan::contract::{InterestOn, SettlementDay};
 use fen_book::loan::control::Role;
@@ -20,10 +22,10 @@ use fen_terms::{Accrual, Amortisation, Day, DayCount, InterestMethod, Percent, P
 pub(crate) const ROUNDING_TOLERANCE: i128 = 3;
 
 /// One step and the state around it.
-pub(crate) struct Transition<'a> {
+pub(crate) struct LoanTransition<'a> {
     pub(crate) product: &'a Product,
-    pub(crate) before: &'a Observation,
-    pub(crate) after: &'a Observation,
+    pub(crate) before: &'a ObservedLoanState,
+    pub(crate) after: &'a ObservedLoanState,
     /// The accepted event, or `None` for a day-end.
     pub(crate) operation: Option<&'a Operation>,
     /// The latest effective date of the events accepted before this step.
@@ -32,7 +34,7 @@ pub(crate) struct Transition<'a> {
     pub(crate) was_settled: bool,
 }
 
-pub(crate) type Check = Result<(), String>;
+pub(crate) type InvariantResult = Result<(), String>;
 
 macro_rules! require {
     ($condition:expr, $($message:tt)+) => {
@@ -44,35 +46,35 @@ macro_rules! require {
 }
 
 /// An invariant with its name.
-pub(crate) type Invariant = (&'static str, fn(&Transition<'_>) -> Check);
+pub(crate) type Invariant = (&'static str, fn(&LoanTransition<'_>) -> InvariantResult);
 
 /// The invariants that relate two states. L8 is checked at disbursement, and the recovery of L7 at the end.
 pub(crate) const INVARIANTS: [Invariant; 15] = [
     ("L1", views_agree_with_ledger),
     ("L1", settled_loan_stays_settled),
-    ("L2", past_is_fixed),
-    ("L2", funders_keep_their_share),
-    ("L3", past_days_are_charged_once),
-    ("L3", future_days_are_charged_once),
-    ("L3", flat_draw_pays_for_its_days),
+    ("L2", billed_instalments_are_unchanged),
+    ("L2", rescheduling_keeps_funder_balances),
+    ("L3", past_interest_is_charged_once),
+    ("L3", future_interest_is_charged_once),
+    ("L3", flat_draw_interest_is_bounded),
     ("L3", flat_interest_follows_the_rate),
-    ("L4", no_income_without_cause),
+    ("L4", no_unearned_income_is_booked),
     ("L4", interest_income_is_not_negative),
-    ("L5", only_repayment_cures),
-    ("L5", concession_starts_watch_period),
-    ("L6", terms_stay_within_product),
-    ("L6", maturity_stays_within_product),
-    ("L7", write_off_takes_what_is_owed),
+    ("L5", only_repayment_improves_risk_class),
+    ("L5", concession_starts_observation_period),
+    ("L6", terms_stay_within_product_limits),
+    ("L6", maturity_stays_within_product_limit),
+    ("L7", write_off_equals_amount_owed),
 ];
 
-impl Transition<'_> {
+impl LoanTransition<'_> {
     /// Returns whether the step is one of these events, effective today.
-    pub(crate) fn is_any_op_today(&self, ops: &[&str]) -> bool {
+    pub(crate) fn is_one_of_events_today(&self, ops: &[&str]) -> bool {
         self.operation.is_some_and(|event| ops.contains(&event.op) && event.on == self.after.view.as_of)
     }
 
     /// Returns whether a day-end repriced days that were already closed.
-    pub(crate) fn reprices_past(&self) -> bool {
+    pub(crate) fn changes_rate_retroactively(&self) -> bool {
         let is_new = |event: &&Event| self.before.loan.events.iter().all(|known| known.id != event.id);
         let mut new = self.after.loan.events.iter().filter(is_new);
         new.any(|event| {
@@ -80,26 +82,27 @@ impl Transition<'_> {
         })
     }
 
-    fn is_flat(&self) -> bool {
+    fn has_flat_interest(&self) -> bool {
         self.product.terms.interest == Some(InterestMethod::Flat)
     }
 
     /// Returns an upper bound on the interest that a settlement charges for the settlement day itself, or for the whole
     /// period if the product charges that.
-    pub(crate) fn settlement_day_interest(&self) -> i128 {
+    pub(crate) fn settlement_day_interest_max(&self) -> i128 {
         if self.product.settlement_day == SettlementDay::BearsToNextDueDay {
             return period_interest_max(&self.before.view).max(period_interest_max(&self.after.view));
         }
         let is_charged = self.product.settlement_day == SettlementDay::BearsInterest;
         // A documented limitation: deferred flat interest of an older loan accrues in the period that bills it.
         let contract = &self.after.loan.contract;
-        let is_older_flat = self.is_flat() && contract.behaviour < Behaviour::SIXTH;
+        let is_older_flat = self.has_flat_interest() && contract.behaviour < Behaviour::SIXTH;
         let periods = 1 + if is_older_flat { i32::from(contract.terms.grace.interest) } else { 0 };
         let of = |view: &LoanView| {
             // Principal that was paid in advance still accrues if interest follows the schedule.
             let future = view.rows.iter().filter(|row| row.due_on > view.as_of);
             let scheduled = view.outstanding.principal + future.map(|row| row.paid.principal).sum();
-            let bound = interest(view, if self.is_flat() { view.drawn } else { scheduled }, 2 * periods);
+            let bound =
+                interest(view, if self.has_flat_interest() { view.drawn } else { scheduled }, 2 * periods);
             // Holidays can shorten the period that bills the deferred interest to a few days.
             let billing =
                 view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
@@ -122,16 +125,16 @@ fn period_interest_max(view: &LoanView) -> i128 {
 
 /// Returns the simple interest on an amount at the loan's rate, with 360 days in a year.
 fn interest(view: &LoanView, amount: Money, days: i32) -> i128 {
-    interest_at(view.rate, amount, days)
+    simple_interest_at_rate(view.rate, amount, days)
 }
 
-fn interest_at(rate: Rate, amount: Money, days: i32) -> i128 {
+fn simple_interest_at_rate(rate: Rate, amount: Money, days: i32) -> i128 {
     let year = if rate.basis == RateBasis::Daily { 1 } else { 360 };
     let (numerator, denominator) = (rate.percent.numerator(), rate.percent.denominator());
     amount.get() * i128::from(days) * i128::from(numerator) / (i128::from(denominator) * 100 * year)
 }
 
-pub(crate) fn bank_share(product: &Product, amount: Money) -> i128 {
+pub(crate) fn bank_share_after_funders(product: &Product, amount: Money) -> i128 {
     let of = |share: Percent| {
         amount.get() * i128::from(share.numerator()) / (i128::from(share.denominator()) * 100)
     };
@@ -142,12 +145,12 @@ pub(crate) fn is_paid_ahead(view: &LoanView) -> bool {
     view.rows.iter().any(|row| row.due_on > view.as_of && row.paid.total().is_positive())
 }
 
-pub(crate) fn income(state: &Observation) -> i128 {
+pub(crate) fn interest_and_penalty_income(state: &ObservedLoanState) -> i128 {
     -(state.ledger[Role::InterestIncome] + state.ledger[Role::PenaltyIncome]).get()
 }
 
-fn views_agree_with_ledger(step: &Transition<'_>) -> Check {
-    let Observation { view, ledger, portfolio, .. } = step.after;
+fn views_agree_with_ledger(step: &LoanTransition<'_>) -> InvariantResult {
+    let ObservedLoanState { view, ledger, portfolio, .. } = step.after;
     require!(ledger[Role::Overpaid] == -view.overpaid, "the overpayment differs from the ledger");
     for row in &view.rows {
         let open = row.outstanding();
@@ -155,7 +158,7 @@ fn views_agree_with_ledger(step: &Transition<'_>) -> Check {
         require!(lowest >= Money::ZERO, "the row due on {} is overpaid: {open:?}", row.due_on);
     }
     let is_owed = view.outstanding.principal.is_positive();
-    let is_repayment = step.is_any_op_today(&["repay", "prepay"]);
+    let is_repayment = step.is_one_of_events_today(&["repay", "prepay"]);
     require!(
         !is_repayment || !is_owed || view.overpaid <= step.before.view.overpaid,
         "overpaid, but principal is owed"
@@ -166,7 +169,7 @@ fn views_agree_with_ledger(step: &Transition<'_>) -> Check {
     }
     let (owed, principal) = (view.owed_today, ledger[Role::Principal].get());
     require!(
-        principal == bank_share(step.product, owed.principal),
+        principal == bank_share_after_funders(step.product, owed.principal),
         "principal: {owed:?}, ledger {principal}"
     );
     require!(portfolio.open.principal == owed.principal, "the portfolio has {:?}", portfolio.open);
@@ -179,15 +182,15 @@ fn views_agree_with_ledger(step: &Transition<'_>) -> Check {
         require!(accrued.is_zero() || !is_owed, "{accrued:?} is accrued in non-accrual");
     } else {
         let booked = (ledger[Role::InterestReceivable] + ledger[Role::InterestAccrued]).get();
-        let shown = bank_share(step.product, owed.interest - view.interest_paid_in_advance());
-        let tolerance = ROUNDING_TOLERANCE + step.settlement_day_interest();
+        let shown = bank_share_after_funders(step.product, owed.interest - view.interest_paid_in_advance());
+        let tolerance = ROUNDING_TOLERANCE + step.settlement_day_interest_max();
         // The ledger follows the scheduled principal, while a settlement follows the actual one.
-        let saving = bank_share(step.product, settlement_saving(step.after));
+        let saving = bank_share_after_funders(step.product, interest_saved_by_prepayment(step.after));
         // The saving can be zero: a bullet loan's interest may be a fixed amount instead of accruing daily, and
         // principal that a settlement has repaid accrues nothing.
         let is_settled = step.was_settled || view.outstanding.principal.is_zero();
         let may_save_less = is_settled || step.product.terms.amortisation == Some(Amortisation::Bullet);
-        let is_free = free_until(step.after) > Some(view.as_of);
+        let is_free = interest_free_until(step.after) > Some(view.as_of);
         let saving_min = if may_save_less || is_free { 0 } else { saving };
         // The ledger accrues the subsidy too.
         let excess_max = saving + unbilled_subsidy_max(view);
@@ -205,10 +208,10 @@ fn unbilled_subsidy_max(view: &LoanView) -> i128 {
     future().filter(is_started).map(|row| row.subsidised.get()).sum()
 }
 
-fn settled_loan_stays_settled(step: &Transition<'_>) -> Check {
+fn settled_loan_stays_settled(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
     let is_harmless =
-        step.operation.is_none() || step.is_any_op_today(&["repay", "prepay", "reschedule", "waive"]);
+        step.operation.is_none() || step.is_one_of_events_today(&["repay", "prepay", "reschedule", "waive"]);
     if is_harmless && matches!(before.state, LoanState::Closed | LoanState::Overpaid) {
         require!(after.outstanding == before.outstanding, "a settled loan owes {:?}", after.outstanding);
     }
@@ -222,7 +225,7 @@ fn settled_loan_stays_settled(step: &Transition<'_>) -> Check {
     Ok(())
 }
 
-fn past_is_fixed(step: &Transition<'_>) -> Check {
+fn billed_instalments_are_unchanged(step: &LoanTransition<'_>) -> InvariantResult {
     let Some(event) = step.operation else { return Ok(()) };
     // Backdating before another event replays that event, which may have had the purpose of moving arrears.
     if event.op == "reverse" || event.on < step.latest_event_on {
@@ -240,7 +243,7 @@ fn past_is_fixed(step: &Transition<'_>) -> Check {
     let subsidy = |rows: &[(Day, Money, Money, Money)]| rows.iter().map(|row| row.3).sum::<Money>();
     require!(subsidy(&before) == subsidy(&after), "the billed subsidy changed: {before:?} to {after:?}");
     require!(moves_arrears || before == after, "billed rows changed: {before:?} to {after:?}");
-    if step.is_any_op_today(&["reschedule"]) {
+    if step.is_one_of_events_today(&["reschedule"]) {
         let days = [step.before, step.after].map(|state| state.view.standing.days_past_due);
         require!(days[1] <= days[0], "days past due rose: {days:?}");
     }
@@ -248,9 +251,9 @@ fn past_is_fixed(step: &Transition<'_>) -> Check {
 }
 
 /// A rescheduling changes a funder's balance only by reallocating an advance payment or by billing a subsidy.
-fn funders_keep_their_share(step: &Transition<'_>) -> Check {
-    let received = |state: &Observation| (state.view.paid, state.ledger[Role::SubsidyReceivable]);
-    if step.is_any_op_today(&["reschedule"]) && received(step.before) == received(step.after) {
+fn rescheduling_keeps_funder_balances(step: &LoanTransition<'_>) -> InvariantResult {
+    let received = |state: &ObservedLoanState| (state.view.paid, state.ledger[Role::SubsidyReceivable]);
+    if step.is_one_of_events_today(&["reschedule"]) && received(step.before) == received(step.after) {
         for role in (0..step.product.funders.len()).filter_map(Role::funder) {
             let (was, is) = (step.before.ledger[role], step.after.ledger[role]);
             require!(was == is, "the balance of {role:?} changed from {was:?} to {is:?}");
@@ -260,10 +263,10 @@ fn funders_keep_their_share(step: &Transition<'_>) -> Check {
 }
 
 /// A rescheduling does not change what the days so far have cost, and closing days adds their interest once.
-fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
+fn past_interest_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
     // A change of rate or term recalculates flat interest for the whole current period.
-    if step.is_flat() || before.given_up.is_some() {
+    if step.has_flat_interest() || before.given_up.is_some() {
         return Ok(());
     }
     // Fees have their own invariants.
@@ -273,17 +276,17 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
     let is_prepaid_bullet =
         step.product.terms.amortisation == Some(Amortisation::Bullet) && is_paid_ahead(before);
     let charges_period = step.product.settlement_day == SettlementDay::BearsToNextDueDay;
-    if step.is_any_op_today(&["reschedule"]) && is_prepaid_bullet && !charges_period {
+    if step.is_one_of_events_today(&["reschedule"]) && is_prepaid_bullet && !charges_period {
         require!(change <= ROUNDING_TOLERANCE, "the settlement amount rose by {change}");
-    } else if step.is_any_op_today(&["reschedule"]) {
+    } else if step.is_one_of_events_today(&["reschedule"]) {
         let is_by_period = step.product.terms.accrual == Some(Accrual::PerPeriod);
-        let proration = if is_by_period { month_length_effect(before, after) } else { 0 };
-        let tolerance = ROUNDING_TOLERANCE + step.settlement_day_interest() + proration;
+        let proration = if is_by_period { month_length_interest_tolerance(before, after) } else { 0 };
+        let tolerance = ROUNDING_TOLERANCE + step.settlement_day_interest_max() + proration;
         require!(change.abs() <= tolerance, "the settlement amount changed by {change}");
     } else if step.operation.is_none()
         && !is_paid_ahead(before)
         && before.overpaid.is_zero()
-        && !step.reprices_past()
+        && !step.changes_rate_retroactively()
     {
         let cost = change + (after.paid.total() - before.paid.total()).get();
         let days = before.as_of.days_until(after.as_of);
@@ -291,15 +294,15 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
         let at_both_rates =
             |amount, days| [before, after].map(|view| interest(view, amount, days)).into_iter();
         let cost_max = at_both_rates(before.outstanding.principal, days).max().unwrap()
-            * cost_percent_max(step.product)
+            * daily_cost_percent_max(step.product)
             / 100;
         let in_time = after.rows.iter().filter(|row| row.due_on >= after.as_of);
         let in_time = in_time.map(|row| row.outstanding().principal - row.credited_open()).sum();
         let borrower_percent = if step.product.subsidy.is_some() { 42 } else { 85 };
         let charged_days =
-            free_until(step.after).map_or(days, |end| end.days_until(after.as_of).clamp(0, days));
+            interest_free_until(step.after).map_or(days, |end| end.days_until(after.as_of).clamp(0, days));
         let cost_min = at_both_rates(in_time, charged_days).min().unwrap() * borrower_percent / 100;
-        let tolerance = ROUNDING_TOLERANCE * i128::from(days) + step.settlement_day_interest();
+        let tolerance = ROUNDING_TOLERANCE * i128::from(days) + step.settlement_day_interest_max();
         // The penalty of each overdue row is rounded separately.
         let overdue = after.rows.iter().filter(|row| row.due_on < after.as_of && !row.is_settled());
         let penalty_rounding: i128 = overdue.map(|_| 1).sum();
@@ -310,7 +313,7 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
 }
 
 /// Returns the highest cost of a day, in percent of the simple interest at 360 days a year.
-fn cost_percent_max(product: &Product) -> i128 {
+fn daily_cost_percent_max(product: &Product) -> i128 {
     let is_actual = matches!(product.terms.day_count, Some(DayCount::Actual360 | DayCount::Actual365));
     if product.terms.accrual != Some(Accrual::Daily) || !is_actual {
         // No product charges more than 1.5 times the rate, and a month can be shorter than 30 days.
@@ -323,7 +326,7 @@ fn cost_percent_max(product: &Product) -> i128 {
 
 /// Returns the most by which prorating the current period can change the interest of its past days. A month's interest
 /// is spread over 28 to 31 days, or over the days of a whole period whose dates a holiday has moved.
-fn month_length_effect(before: &LoanView, after: &LoanView) -> i128 {
+fn month_length_interest_tolerance(before: &LoanView, after: &LoanView) -> i128 {
     let days_per_month = |view: &LoanView| {
         let row = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of)?;
         let span = row.span?;
@@ -345,10 +348,10 @@ fn interest_paid_on_open_periods(before: &LoanView, after: &LoanView) -> Money {
 
 /// Every future instalment charges the current rate on the scheduled principal for its own days, whether or
 /// not it was paid in advance.
-fn future_days_are_charged_once(step: &Transition<'_>) -> Check {
+fn future_interest_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult {
     let view = &step.after.view;
-    let is_scheduled = step.product.interest_on == InterestOn::Schedule && !step.is_flat();
-    if !is_scheduled || view.state != LoanState::Active || !step.is_any_op_today(&["reschedule"]) {
+    let is_scheduled = step.product.interest_on == InterestOn::Schedule && !step.has_flat_interest();
+    if !is_scheduled || view.state != LoanState::Active || !step.is_one_of_events_today(&["reschedule"]) {
         return Ok(());
     }
     let rows = || view.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
@@ -367,16 +370,16 @@ fn future_days_are_charged_once(step: &Transition<'_>) -> Check {
         // Months have 28 to 31 days, and a holiday moves a due date without changing a whole period.
         let slack =
             if step.product.holidays.is_some() { interest(view, balance, 4) } else { 0 } + ROUNDING_TOLERANCE;
-        if !may_be_free(step.after, row) {
+        if !may_be_interest_free(step.after, row) {
             charged_min += interest(view, balance_min, days) * 90 / 100 - slack;
         }
         charged_max += interest(view, balance, days) * 110 / 100 + slack;
         // A waiver whose own day accrues leaves the interest up to today in an instalment that starts tomorrow.
         let starts_tomorrow = view.as_of.plus_days(1) == Some(row.from);
         let earlier_days = if starts_tomorrow { row.interest_settled.or_zero().get() } else { 0 };
-        let is_deferred = charged == 0 && may_be_deferred(step.after, row);
+        let is_deferred = charged == 0 && may_defer_interest(step.after, row);
         if !is_deferred || rows().next_back() == Some(row) {
-            let is_started = row.from <= view.as_of || may_bill_past_days(step.after, row);
+            let is_started = row.from <= view.as_of || may_bill_deferred_interest(step.after, row);
             let is_within = charged >= charged_min && (is_started || charged - earlier_days <= charged_max);
             require!(is_within, "{}: {charged}, not {charged_min} to {charged_max}", row.due_on);
             (charged_min, charged_max) = (0, 0);
@@ -388,7 +391,7 @@ fn future_days_are_charged_once(step: &Transition<'_>) -> Check {
 }
 
 /// Returns five days' interest at the highest rate of the current period, by which prorating it can change its cost.
-fn proration_max(state: &Observation) -> i128 {
+fn proration_interest_max(state: &ObservedLoanState) -> i128 {
     let view = &state.view;
     let current = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on >= view.as_of);
     let start = current.map_or(view.as_of, |row| row.from);
@@ -396,14 +399,21 @@ fn proration_max(state: &Observation) -> i128 {
         rate_changes(state).into_iter().partition(|(event, _)| event.effective_on <= start);
     let first = earlier.last().map_or(state.loan.contract.terms.rate.percent, |(_, percent)| *percent);
     let percents = later.into_iter().map(|(_, percent)| percent).chain([first]);
-    percents.map(|percent| interest_at(Rate { percent, ..view.rate }, view.drawn, 5)).max().unwrap()
+    percents
+        .map(|percent| simple_interest_at_rate(Rate { percent, ..view.rate }, view.drawn, 5))
+        .max()
+        .unwrap()
 }
 
 /// A further draw on a flat loan adds about the interest of the days until the last due date.
-fn flat_draw_pays_for_its_days(step: &Transition<'_>) -> Check {
+fn flat_draw_interest_is_bounded(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
     let is_current = step.after.loan.contract.behaviour >= fen_book::Behaviour::SIXTH;
-    if !step.is_flat() || !is_current || step.was_settled || !step.is_any_op_today(&["disburse"]) {
+    if !step.has_flat_interest()
+        || !is_current
+        || step.was_settled
+        || !step.is_one_of_events_today(&["disburse"])
+    {
         return Ok(());
     }
     let total = |view: &LoanView| view.rows.iter().map(|row| row.due.interest).sum::<Money>().get();
@@ -416,12 +426,16 @@ fn flat_draw_pays_for_its_days(step: &Transition<'_>) -> Check {
 }
 
 /// A lower rate does not raise flat interest, and a higher one raises it at most in proportion.
-fn flat_interest_follows_the_rate(step: &Transition<'_>) -> Check {
+fn flat_interest_follows_the_rate(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
     let is_current = step.after.loan.contract.behaviour >= Behaviour::SIXTH;
     let sets_only_rate =
         step.operation.is_some_and(|event| event.options.len() == 1 && event.option("rate").is_some());
-    if !step.is_flat() || !is_current || !sets_only_rate || !step.is_any_op_today(&["reschedule"]) {
+    if !step.has_flat_interest()
+        || !is_current
+        || !sets_only_rate
+        || !step.is_one_of_events_today(&["reschedule"])
+    {
         return Ok(());
     }
     let future = |view: &LoanView| -> i128 {
@@ -436,11 +450,12 @@ fn flat_interest_follows_the_rate(step: &Transition<'_>) -> Check {
     Ok(())
 }
 
-fn no_income_without_cause(step: &Transition<'_>) -> Check {
+fn no_unearned_income_is_booked(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (step.before, step.after);
     // Unearned fees are in suspense too, and have their own check.
-    let suspense =
-        |state: &Observation| state.ledger[Role::Suspense] + state.pricing.unearned_fee.unwrap_or_default();
+    let suspense = |state: &ObservedLoanState| {
+        state.ledger[Role::Suspense] + state.pricing.unearned_fee.unwrap_or_default()
+    };
     let released = (suspense(after) - suspense(before)).get();
     // A rescheduling can allocate more of an advance payment to interest or penalties, which are then paid.
     let paid = after.view.paid - before.view.paid;
@@ -452,8 +467,9 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
         step.operation.and_then(|event| Day::parse(event.option("to")?)) == Some(after.view.as_of);
     let subsidy = after.ledger[Role::SubsidyReceivable] - before.ledger[Role::SubsidyReceivable];
     let newly_billed = if is_moved_to_today { subsidy.or_zero().get() } else { 0 };
-    let gain = income(after) - income(before) - newly_paid - newly_billed;
-    if step.is_any_op_today(&["repay", "prepay"]) && before.view.given_up.is_none() {
+    let gain =
+        interest_and_penalty_income(after) - interest_and_penalty_income(before) - newly_paid - newly_billed;
+    if step.is_one_of_events_today(&["repay", "prepay"]) && before.view.given_up.is_none() {
         // Only billed interest is in suspense. A settlement pays it partly with the interest that it refunds
         // on future instalments, so the total paid is no measure of it.
         let paid_on = |view: &LoanView| -> Money {
@@ -463,7 +479,7 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
         };
         let paid = (paid_on(&after.view) - paid_on(&before.view)).get();
         require!(released <= paid + ROUNDING_TOLERANCE, "{released} left suspense, but {paid} was paid");
-    } else if step.is_any_op_today(&[
+    } else if step.is_one_of_events_today(&[
         "reschedule",
         "write_off",
         "charge_off",
@@ -476,22 +492,26 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
         let allowed = if before.view.standing.is_non_accrual {
             0
         } else {
-            let accrued = proration_max(before);
+            let accrued = proration_interest_max(before);
             ROUNDING_TOLERANCE
-                + step.settlement_day_interest()
-                + if step.is_any_op_today(&["reschedule"]) { accrued } else { 0 }
+                + step.settlement_day_interest_max()
+                + if step.is_one_of_events_today(&["reschedule"]) { accrued } else { 0 }
         };
-        let is_exempt =
-            step.is_flat() && step.is_any_op_today(&["reschedule"]) && !before.view.standing.is_non_accrual;
+        let is_exempt = step.has_flat_interest()
+            && step.is_one_of_events_today(&["reschedule"])
+            && !before.view.standing.is_non_accrual;
         require!(is_exempt || gain <= allowed, "income rose by {gain} without a payment");
     }
     Ok(())
 }
 
 /// Whatever happens to a loan, its total interest income is at least zero.
-fn interest_income_is_not_negative(step: &Transition<'_>) -> Check {
-    let income = -step.after.ledger[Role::InterestIncome].get();
-    require!(income >= -ROUNDING_TOLERANCE, "the total interest income is {income}");
+fn interest_income_is_not_negative(step: &LoanTransition<'_>) -> InvariantResult {
+    let interest_and_penalty_income = -step.after.ledger[Role::InterestIncome].get();
+    require!(
+        interest_and_penalty_income >= -ROUNDING_TOLERANCE,
+        "the total interest income is {interest_and_penalty_income}"
+    );
     Ok(())
 }
 
@@ -500,9 +520,9 @@ fn arrears_interest_paid(view: &LoanView) -> Money {
     view.rows.iter().filter(|row| row.kind == RowKind::Arrears).map(|row| row.paid.interest).sum()
 }
 
-fn only_repayment_cures(step: &Transition<'_>) -> Check {
+fn only_repayment_improves_risk_class(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
-    if step.is_any_op_today(&["reschedule", "disburse", "waive", "waive_debt"])
+    if step.is_one_of_events_today(&["reschedule", "disburse", "waive", "waive_debt"])
         && after.outstanding.principal.is_positive()
         && before.outstanding.principal.is_positive()
     {
@@ -510,7 +530,7 @@ fn only_repayment_cures(step: &Transition<'_>) -> Check {
             after.standing.class >= before.standing.class && after.standing.stage >= before.standing.stage;
         require!(is_no_better, "{:?} became {:?}", before.standing, after.standing);
     }
-    if step.is_any_op_today(&["disburse"]) {
+    if step.is_one_of_events_today(&["disburse"]) {
         require!(!before.standing.is_non_accrual, "a non-accrual loan took a draw");
         let is_overdue = before.overdue.principal.is_positive();
         require!(
@@ -521,13 +541,13 @@ fn only_repayment_cures(step: &Transition<'_>) -> Check {
     Ok(())
 }
 
-fn concession_starts_watch_period(step: &Transition<'_>) -> Check {
+fn concession_starts_observation_period(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
-    let is_eased = exceeds(before.rate.percent, after.rate.percent)
+    let is_eased = is_percent_greater(before.rate.percent, after.rate.percent)
         || last_due_date(after) > last_due_date(before)
         || after.standing.days_past_due < before.standing.days_past_due;
-    let is_concession =
-        step.is_any_op_today(&["waive_debt"]) || (is_eased && step.is_any_op_today(&["reschedule", "waive"]));
+    let is_concession = step.is_one_of_events_today(&["waive_debt"])
+        || (is_eased && step.is_one_of_events_today(&["reschedule", "waive"]));
     if is_concession && before.standing.days_past_due > 0 && after.outstanding.principal.is_positive() {
         require!(after.watched_until.is_some(), "a concession to an overdue borrower is not watched");
     }
@@ -538,16 +558,16 @@ fn last_due_date(view: &LoanView) -> Option<Day> {
     view.rows.iter().filter(|row| row.kind == RowKind::Instalment).map(|row| row.due_on).max()
 }
 
-fn exceeds(one: Percent, other: Percent) -> bool {
+fn is_percent_greater(one: Percent, other: Percent) -> bool {
     u128::from(one.numerator()) * u128::from(other.denominator())
         > u128::from(other.numerator()) * u128::from(one.denominator())
 }
 
-fn terms_stay_within_product(step: &Transition<'_>) -> Check {
+fn terms_stay_within_product_limits(step: &LoanTransition<'_>) -> InvariantResult {
     let (view, product) = (&step.after.view, step.product);
     let rate = view.rate.percent;
-    let is_outside = product.rate.max.is_some_and(|max| exceeds(rate, max))
-        || product.rate.min.is_some_and(|min| exceeds(min, rate));
+    let is_outside = product.rate.max.is_some_and(|max| is_percent_greater(rate, max))
+        || product.rate.min.is_some_and(|min| is_percent_greater(min, rate));
     require!(!is_outside, "the rate is {rate}");
     let left =
         view.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of).count();
@@ -557,7 +577,7 @@ fn terms_stay_within_product(step: &Transition<'_>) -> Check {
         "{left} instalments"
     );
     let sets_term = step.operation.is_some_and(|event| event.option("periods").is_some());
-    if sets_term && !is_bullet && step.is_any_op_today(&["reschedule"]) {
+    if sets_term && !is_bullet && step.is_one_of_events_today(&["reschedule"]) {
         let total = view.rows.iter().filter(|row| row.kind == RowKind::Instalment).count();
         require!(product.periods.min.is_none_or(|min| total >= usize::from(min)), "{total} instalments");
     }
@@ -565,14 +585,14 @@ fn terms_stay_within_product(step: &Transition<'_>) -> Check {
 }
 
 /// A rescheduling that defers the last due date leaves at most the product's longest term and one broken period.
-fn maturity_stays_within_product(step: &Transition<'_>) -> Check {
+fn maturity_stays_within_product_limit(step: &LoanTransition<'_>) -> InvariantResult {
     let (Some(periods_max), Some(period)) = (step.product.periods.max, step.product.terms.period) else {
         return Ok(());
     };
     let names_date =
         step.operation.is_some_and(|event| event.option("to").or(event.option("first_due_on")).is_some());
     let [before, after] = [step.before, step.after].map(|state| last_due_date(&state.view));
-    if !step.is_any_op_today(&["reschedule"]) || !names_date || after <= before {
+    if !step.is_one_of_events_today(&["reschedule"]) || !names_date || after <= before {
         return Ok(());
     }
     let today = step.after.view.as_of;
@@ -587,22 +607,22 @@ fn maturity_stays_within_product(step: &Transition<'_>) -> Check {
     Ok(())
 }
 
-fn write_off_takes_what_is_owed(step: &Transition<'_>) -> Check {
+fn write_off_equals_amount_owed(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
-    if step.is_any_op_today(&["write_off"]) && before.given_up.is_none() {
+    if step.is_one_of_events_today(&["write_off"]) && before.given_up.is_none() {
         let (taken, owed) = (
             after.given_up.map(|loss| loss.parts.total()),
             (before.payoff + before.overpaid).min(before.outstanding.total()),
         );
         let is_equal =
-            taken.is_some_and(|taken| (taken - owed).get().abs() <= step.settlement_day_interest());
+            taken.is_some_and(|taken| (taken - owed).get().abs() <= step.settlement_day_interest_max());
         require!(is_equal, "{taken:?} written off, {owed:?} owed");
     }
     Ok(())
 }
 
 /// Checks the statuses of recovering everything that was written off, and then one minor unit more.
-pub(crate) fn everything_is_recoverable(statuses: [LoanStatus; 2]) -> Check {
+pub(crate) fn write_off_is_fully_recoverable(statuses: [LoanStatus; 2]) -> InvariantResult {
     require!(statuses == [LoanStatus::Created, LoanStatus::ExceedsWrittenOff], "recoveries: {statuses:?}");
     Ok(())
 }

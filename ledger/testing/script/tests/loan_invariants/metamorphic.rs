@@ -1,29 +1,29 @@
 //! Pairs of event sequences that must give the same loan.
 
-use super::scenario::{Operation, Options, Setup};
-use super::steps::{Kind, Rng, Step, example, random_rate};
-use super::{CheckedLoan, STEPS_TO_EACH_STATE, seeded_steps};
+use super::scenario::{LoanSetup, Operation, ScriptOptions};
+use super::steps::{LoanStepKind, Rng, Step, example, random_rate};
+use super::{InvariantCheckedLoan, SETUP_STEPS_BY_LOAN_STATE, seeded_steps};
 use fen_book::Behaviour;
 use fen_book::loan::control::Role;
 use fen_book::loan::row::RowKind;
 use fen_book::loan::status::LoanStatus;
 
 /// The example products that have interest and several instalments.
-const EXAMPLES: [usize; 5] = [0, 1, 2, 4, 5];
+const INSTALMENT_PRODUCT_INDICES: [usize; 5] = [0, 1, 2, 4, 5];
 
-fn loan_after_steps(setup: &Setup, state: &[Kind]) -> CheckedLoan {
-    let mut loan = CheckedLoan::disburse(setup, Behaviour::NEWEST).ok().unwrap();
+fn loan_after_steps(setup: &LoanSetup, state: &[LoanStepKind]) -> InvariantCheckedLoan {
+    let mut loan = InvariantCheckedLoan::disburse(setup, Behaviour::NEWEST).ok().unwrap();
     for step in seeded_steps(state, 1) {
         loan.step(&step);
     }
     loan
 }
 
-fn reschedule(loan: &mut CheckedLoan, options: Options) -> LoanStatus {
+fn reschedule(loan: &mut InvariantCheckedLoan, options: ScriptOptions) -> LoanStatus {
     loan.submit(&Operation { op: "reschedule", amount: None, on: loan.scenario.today, options })
 }
 
-fn repay(loan: &mut CheckedLoan, amount: i128) {
+fn repay(loan: &mut InvariantCheckedLoan, amount: i128) {
     let operation =
         Operation { op: "repay", amount: Some(amount), on: loan.scenario.today, options: Vec::new() };
     assert_eq!(loan.submit(&operation), LoanStatus::Created);
@@ -31,7 +31,7 @@ fn repay(loan: &mut CheckedLoan, amount: i128) {
 
 /// Returns the amounts of every row, the settlement amount and the control accounts, except the provision,
 /// which the watch period may raise.
-fn amounts(loan: &CheckedLoan) -> Vec<i128> {
+fn comparable_loan_amounts(loan: &InvariantCheckedLoan) -> Vec<i128> {
     assert!(loan.violations.is_empty(), "{}\n{}", loan.violations[0].message, loan.violations[0].script);
     let (view, ledger) = (&loan.state.view, &loan.state.ledger);
     let rows = view
@@ -45,15 +45,15 @@ fn amounts(loan: &CheckedLoan) -> Vec<i128> {
         .collect()
 }
 
-fn assert_close(loan: &CheckedLoan, expected: &[i128], tolerance: i128) {
-    let actual = amounts(loan);
+fn assert_amounts_within_tolerance(loan: &InvariantCheckedLoan, expected: &[i128], tolerance: i128) {
+    let actual = comparable_loan_amounts(loan);
     let is_close = actual.len() == expected.len()
         && actual.iter().zip(expected).all(|(actual, expected)| (actual - expected).abs() <= tolerance);
     assert!(is_close, "{actual:?}\nis not\n{expected:?}\n{}", loan.scenario.script);
 }
 
 /// Returns a rate within the product's limits that differs from the current one.
-fn other_rate(loan: &CheckedLoan) -> String {
+fn different_allowed_rate(loan: &InvariantCheckedLoan) -> String {
     let (rng, view) = (&mut Rng(0), &loan.state.view);
     let is_allowed = |rate: &&str| {
         let percent = fen_terms::Percent::parse(rate).unwrap();
@@ -63,12 +63,13 @@ fn other_rate(loan: &CheckedLoan) -> String {
 }
 
 #[test]
-fn changes_that_cancel_out_change_nothing() {
-    for (index, state) in
-        EXAMPLES.into_iter().flat_map(|index| STEPS_TO_EACH_STATE.map(|state| (index, state)))
+fn no_op_and_undone_reschedulings_leave_amounts_unchanged() {
+    for (index, state) in INSTALMENT_PRODUCT_INDICES
+        .into_iter()
+        .flat_map(|index| SETUP_STEPS_BY_LOAN_STATE.map(|state| (index, state)))
     {
         let mut loan = loan_after_steps(&example(index), state);
-        let (before, view) = (amounts(&loan), loan.state.view.clone());
+        let (before, view) = (comparable_loan_amounts(&loan), loan.state.view.clone());
         let instalments = || view.rows.iter().filter(|row| row.kind == RowKind::Instalment);
         let next = instalments().map(|row| row.due_on).find(|day| *day > view.as_of).unwrap();
         let (due, later) = (next.to_string(), next.plus_days(10).unwrap().to_string());
@@ -84,27 +85,28 @@ fn changes_that_cancel_out_change_nothing() {
             let is_there = options.len() == 2 && options[0].1 < options[1].1;
             assert_eq!(reschedule(&mut loan, options), LoanStatus::Created, "{}", loan.scenario.script);
             if !is_there {
-                assert_close(&loan, &before, 0);
+                assert_amounts_within_tolerance(&loan, &before, 0);
             }
         }
-        for rate in [other_rate(&loan), rate] {
+        for rate in [different_allowed_rate(&loan), rate] {
             assert_eq!(reschedule(&mut loan, vec![("rate", rate)]), LoanStatus::Created);
         }
-        assert_close(&loan, &before, 0);
+        assert_amounts_within_tolerance(&loan, &before, 0);
     }
 }
 
 #[test]
-fn split_payment_changes_at_most_rounding() {
-    for (index, state) in
-        EXAMPLES.into_iter().flat_map(|index| STEPS_TO_EACH_STATE.map(|state| (index, state)))
+fn split_repayment_equals_single_repayment_up_to_rounding() {
+    for (index, state) in INSTALMENT_PRODUCT_INDICES
+        .into_iter()
+        .flat_map(|index| SETUP_STEPS_BY_LOAN_STATE.map(|state| (index, state)))
     {
         let [mut whole, mut split] = [(); 2].map(|()| loan_after_steps(&example(index), state));
         let amount = whole.state.view.payoff.get() / 3;
         repay(&mut whole, amount);
         repay(&mut split, amount / 7);
         repay(&mut split, amount - amount / 7);
-        assert_close(&split, &amounts(&whole), 1);
+        assert_amounts_within_tolerance(&split, &comparable_loan_amounts(&whole), 1);
     }
 }
 
@@ -112,17 +114,17 @@ fn split_payment_changes_at_most_rounding() {
 fn advance_payment_and_rate_change_commute() {
     for index in [0, 1, 2, 4] {
         let [mut paid_first, mut changed_first] =
-            [(); 2].map(|()| loan_after_steps(&example(index), STEPS_TO_EACH_STATE[0]));
-        let (rate, amount) = (other_rate(&paid_first), paid_first.state.view.payoff.get() / 2);
+            [(); 2].map(|()| loan_after_steps(&example(index), SETUP_STEPS_BY_LOAN_STATE[0]));
+        let (rate, amount) = (different_allowed_rate(&paid_first), paid_first.state.view.payoff.get() / 2);
         repay(&mut paid_first, amount);
         for loan in [&mut paid_first, &mut changed_first] {
             assert_eq!(reschedule(loan, vec![("rate", rate.clone())]), LoanStatus::Created);
         }
         repay(&mut changed_first, amount);
         for loan in [&mut paid_first, &mut changed_first] {
-            loan.step(&Step::of(Kind::Wait(45), 0));
+            loan.step(&Step::of(LoanStepKind::Wait(45), 0));
         }
-        assert_close(&paid_first, &amounts(&changed_first), 0);
+        assert_amounts_within_tolerance(&paid_first, &comparable_loan_amounts(&changed_first), 0);
     }
 }
 
@@ -146,7 +148,7 @@ fn loan_drawn_again_after_settlement_is_rescheduled_like_a_new_one() {
 
 #[test]
 fn waived_fee_is_not_part_of_the_annual_cost() {
-    let mut loan = loan_after_steps(&example(1), STEPS_TO_EACH_STATE[0]);
+    let mut loan = loan_after_steps(&example(1), SETUP_STEPS_BY_LOAN_STATE[0]);
     let (before, on) = (loan.state.view.payments_agreed.clone(), loan.scenario.today);
     for (op, is_unchanged) in [("charge", false), ("waive", true)] {
         let options = vec![("kind", "fee".to_owned())];
@@ -156,7 +158,7 @@ fn waived_fee_is_not_part_of_the_annual_cost() {
 }
 
 /// Runs a flat-interest loan with holidays to its end, paying each instalment on time and prepaying at random.
-fn run_flat_loan_to_term(seed: u64, behaviour: Behaviour) -> Option<CheckedLoan> {
+fn run_flat_loan_to_term(seed: u64, behaviour: Behaviour) -> Option<InvariantCheckedLoan> {
     let rng = &mut Rng(seed);
     let mut setup = example(rng.choose(&[0, 1, 2]));
     setup.starts_on = setup.starts_on.plus_days(rng.between(0, 364)).unwrap();
@@ -172,16 +174,16 @@ fn run_flat_loan_to_term(seed: u64, behaviour: Behaviour) -> Option<CheckedLoan>
         ("holidays.weekend", "saturday,sunday"),
     ];
     setup.overrides.extend(terms.map(|(key, value)| (key, value.to_owned())));
-    let mut loan = CheckedLoan::disburse(&setup, behaviour).ok()?;
+    let mut loan = InvariantCheckedLoan::disburse(&setup, behaviour).ok()?;
     while let Some(next) = loan.state.view.rows.iter().find(|row| !row.is_settled()).map(|row| row.due_on) {
         let days = i64::from(loan.scenario.today.days_until(next));
         if days <= 0 {
-            loan.step(&Step::of(Kind::RepayDue, 0));
+            loan.step(&Step::of(LoanStepKind::RepayDue, 0));
         } else if days > 1 && rng.one_in(3) {
-            loan.step(&Step::of(Kind::Wait(rng.between(1, days - 1)), 0));
-            loan.step(&Step::of(Kind::Prepay, rng.next()));
+            loan.step(&Step::of(LoanStepKind::Wait(rng.between(1, days - 1)), 0));
+            loan.step(&Step::of(LoanStepKind::Prepay, rng.next()));
         } else {
-            loan.step(&Step::of(Kind::Wait(days), 0));
+            loan.step(&Step::of(LoanStepKind::Wait(days), 0));
         }
         assert!(loan.scenario.events < 200, "the loan never ends:\n{}", loan.scenario.script);
     }

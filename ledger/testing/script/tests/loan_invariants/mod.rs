@@ -29,10 +29,12 @@ use fen_book::loan::pricing::Repricing;
 use fen_book::loan::status::LoanStatus;
 use fen_json::loan_reply::LoanResponse;
 use fen_terms::{Percent, Rate};
-use invariants::{INVARIANTS, Transition, everything_is_recoverable};
-use pricing::{PRICING_INVARIANTS, announced_rate_is_applied, preview_matches, quote_matches};
-use scenario::{LOAN, LoanHarness, Observation, Operation, Setup};
-use steps::{KINDS, Kind, Rng, Step, example, random_rate, random_sequence};
+use invariants::{INVARIANTS, LoanTransition, write_off_is_fully_recoverable};
+use pricing::{
+    PRICING_INVARIANTS, announced_rate_is_applied, payoff_quote_matches_loan, reschedule_preview_matches_loan,
+};
+use scenario::{LOAN_ID, LoanHarness, LoanSetup, ObservedLoanState, Operation};
+use steps::{LoanStepKind, Rng, STEP_KINDS, Step, example, random_rate, random_sequence};
 
 /// A violated invariant.
 struct Violation {
@@ -42,16 +44,16 @@ struct Violation {
 }
 
 /// A scenario whose invariants are checked after every step.
-struct CheckedLoan {
+struct InvariantCheckedLoan {
     scenario: LoanHarness,
-    state: Observation,
+    state: ObservedLoanState,
     latest_event_on: fen_terms::Day,
     was_settled: bool,
     violations: Vec<Violation>,
 }
 
-impl CheckedLoan {
-    fn disburse(setup: &Setup, behaviour: Behaviour) -> Result<Self, Violation> {
+impl InvariantCheckedLoan {
+    fn disburse(setup: &LoanSetup, behaviour: Behaviour) -> Result<Self, Violation> {
         let mut scenario = LoanHarness::new(setup, behaviour);
         let (on, options) = (setup.starts_on, setup.terms.clone());
         let status = scenario.submit(&Operation { op: "disburse", amount: Some(setup.amount), on, options });
@@ -68,15 +70,15 @@ impl CheckedLoan {
     }
 
     fn step(&mut self, step: &Step) {
-        if let Kind::Wait(days) = step.kind {
+        if let LoanStepKind::Wait(days) = step.kind {
             self.wait(days);
-        } else if step.kind == Kind::WaitUntilDue {
+        } else if step.kind == LoanStepKind::WaitUntilDue {
             let today = self.scenario.today;
             let next =
                 self.state.view.rows.iter().map(|row| today.days_until(row.due_on)).find(|days| *days > 0);
             self.wait(next.unwrap_or(1).min(100).into());
-        } else if step.kind == Kind::Reprice {
-            self.announce(&mut Rng(step.seed));
+        } else if step.kind == LoanStepKind::Reprice {
+            self.announce_rate_change(&mut Rng(step.seed));
         } else if let Some(operation) = step.operation(&self.scenario, &self.state.view) {
             self.submit(&operation);
         }
@@ -84,13 +86,13 @@ impl CheckedLoan {
 
     fn wait(&mut self, days: i64) {
         let (book, start) = (&self.scenario.book, self.scenario.today);
-        let quote = book.loans().quote_payoff(LOAN, start.plus_days(days), book.accounts());
+        let quote = book.loans().quote_payoff(LOAN_ID, start.plus_days(days), book.accounts());
         let paid = self.state.view.paid.total() + self.state.view.overpaid;
         self.scenario.wait(days);
         self.check(None);
         // A quote assumes that the day-end collects nothing.
         if self.state.view.paid.total() + self.state.view.overpaid == paid {
-            self.record("quote", quote_matches(quote, &self.state.view));
+            self.record("quote", payoff_quote_matches_loan(quote, &self.state.view));
         }
         self.record(
             "repricing",
@@ -99,11 +101,12 @@ impl CheckedLoan {
     }
 
     /// Announces a rate from one of the next days, unless an earlier one is still to come.
-    fn announce(&mut self, rng: &mut Rng) {
+    fn announce_rate_change(&mut self, rng: &mut Rng) {
         let (today, view) = (self.scenario.today, &self.state.view);
         if self.scenario.announced.last().is_none_or(|last| last.from < today) {
             let rate = Rate { percent: Percent::parse(random_rate(rng, view)).unwrap(), ..view.rate };
-            self.scenario.announce(Repricing { rate, from: today.plus_days(rng.between(0, 20)).unwrap() });
+            self.scenario
+                .announce_rate_change(Repricing { rate, from: today.plus_days(rng.between(0, 20)).unwrap() });
             let book = &self.scenario.book;
             let errors = book.loans().audit(book.accounts());
             self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
@@ -117,7 +120,7 @@ impl CheckedLoan {
             self.latest_event_on = self.latest_event_on.max(operation.on);
         }
         if let Some(preview) = self.scenario.preview.take() {
-            self.record("preview", preview_matches(preview, status, &self.state.view));
+            self.record("preview", reschedule_preview_matches_loan(preview, status, &self.state.view));
         }
         // The book rejects a plan whose debits and credits differ with this status.
         let is_unbalanced = status == LoanStatus::DateOutOfRange && operation.on == self.scenario.today;
@@ -128,9 +131,9 @@ impl CheckedLoan {
     fn check(&mut self, operation: Option<&Operation>) {
         let after = self.scenario.observe().unwrap();
         let is_owed = after.view.outstanding.principal.is_positive();
-        self.was_settled |= is_owed && advance::was_repaid(&after);
+        self.was_settled |= is_owed && advance::was_ever_fully_repaid(&after);
         let (product, latest_event_on) = (&self.scenario.product, self.latest_event_on);
-        let transition = Transition {
+        let transition = LoanTransition {
             product,
             before: &self.state,
             after: &after,
@@ -147,8 +150,8 @@ impl CheckedLoan {
         for (invariant, result) in results {
             self.record(invariant, result);
         }
-        let exported = LoanResponse::from_book(&self.scenario.book, LOAN).unwrap();
-        self.record("L1", export::export_agrees(&exported, &after, &self.scenario.product));
+        let exported = LoanResponse::from_book(&self.scenario.book, LOAN_ID).unwrap();
+        self.record("L1", export::export_matches_general_ledger(&exported, &after, &self.scenario.product));
         let book = &self.scenario.book;
         let errors = book.loans().audit(book.accounts());
         self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
@@ -174,7 +177,7 @@ impl CheckedLoan {
             let statuses = [unrecovered.get(), 1].map(|amount| {
                 self.submit(&Operation { op: "recover", amount: Some(amount), on, options: Vec::new() })
             });
-            self.record("L7", everything_is_recoverable(statuses));
+            self.record("L7", write_off_is_fully_recoverable(statuses));
         }
         self.violations
     }
@@ -185,8 +188,8 @@ type BehaviourVersions = (Behaviour, Behaviour);
 
 const NEWEST: BehaviourVersions = (Behaviour::NEWEST, Behaviour::NEWEST);
 
-fn run(setup: &Setup, steps: &[Step], (first, then): BehaviourVersions) -> Vec<Violation> {
-    match CheckedLoan::disburse(setup, first) {
+fn run(setup: &LoanSetup, steps: &[Step], (first, then): BehaviourVersions) -> Vec<Violation> {
+    match InvariantCheckedLoan::disburse(setup, first) {
         Ok(mut loan) => {
             loan.scenario.book.behave(then);
             loan.state = loan.scenario.observe().unwrap();
@@ -200,7 +203,7 @@ fn run(setup: &Setup, steps: &[Step], (first, then): BehaviourVersions) -> Vec<V
 }
 
 /// Runs the steps. If an invariant fails, removes every step that the failure does not need and describes it.
-fn minimized_failure(setup: &Setup, steps: &[Step], versions: BehaviourVersions) -> Option<String> {
+fn minimized_failure(setup: &LoanSetup, steps: &[Step], versions: BehaviourVersions) -> Option<String> {
     let mut violation = run(setup, steps, versions).into_iter().next()?;
     let mut steps = steps.to_vec();
     for index in (0..steps.len()).rev() {
@@ -225,10 +228,11 @@ pub(crate) fn seed_range(variable: &str, default: &str) -> std::ops::Range<u64> 
     first.parse().unwrap()..end.parse().unwrap()
 }
 
-fn random_failure(seed: u64) -> Option<String> {
+fn find_failure_for_seed(seed: u64) -> Option<String> {
     let (setup, steps) = random_sequence(seed);
     // Every third loan exists before the corrected rules take effect, unless it could not be disbursed.
-    let is_existing = seed.is_multiple_of(3) && CheckedLoan::disburse(&setup, Behaviour::FIFTH).is_ok();
+    let is_existing =
+        seed.is_multiple_of(3) && InvariantCheckedLoan::disburse(&setup, Behaviour::FIFTH).is_ok();
     minimized_failure(
         &setup,
         &steps,
@@ -242,7 +246,7 @@ fn invariants_hold_after_random_events() {
     let mut failures = 0;
     for seed in seeds.clone() {
         // A long search prints each failure at once, and continues after a panic.
-        let failure = std::panic::catch_unwind(|| random_failure(seed));
+        let failure = std::panic::catch_unwind(|| find_failure_for_seed(seed));
         if let Some(text) = failure.unwrap_or_else(|_| Some("panicked".to_owned())) {
             eprintln!("seed {seed}: {text}");
             failures += 1;
@@ -254,7 +258,7 @@ fn invariants_hold_after_random_events() {
 #[test]
 fn invariants_hold_after_many_events_in_one_period() {
     for seed in 39_999_980..40_000_020 {
-        assert_eq!(random_failure(seed), None, "seed {seed}");
+        assert_eq!(find_failure_for_seed(seed), None, "seed {seed}");
     }
 }
 
@@ -281,32 +285,33 @@ fn invariants_hold_for_regression_seeds() {
         33_129_379, 33_131_327, 33_169_967, 44_219_818, 43_201_096, 44_210_859, 43_321_693, 21_078_968,
         32_092_841, 21_096_721, 11_108_147, 32_110_657,
     ] {
-        assert_eq!(random_failure(seed), None, "seed {seed}");
+        assert_eq!(find_failure_for_seed(seed), None, "seed {seed}");
     }
 }
 
 /// The steps that lead to each state: current, paid ahead, overdue and non-accrual.
-const STEPS_TO_EACH_STATE: [&[Kind]; 4] = [
-    &[Kind::Wait(31), Kind::RepayDue, Kind::Wait(9)],
-    &[Kind::Wait(9), Kind::RepayAhead],
-    &[Kind::Wait(45)],
-    &[Kind::Wait(130)],
+const SETUP_STEPS_BY_LOAN_STATE: [&[LoanStepKind]; 4] = [
+    &[LoanStepKind::Wait(31), LoanStepKind::RepayDue, LoanStepKind::Wait(9)],
+    &[LoanStepKind::Wait(9), LoanStepKind::RepayAhead],
+    &[LoanStepKind::Wait(45)],
+    &[LoanStepKind::Wait(130)],
 ];
 
-fn seeded_steps(kinds: &[Kind], seed: u64) -> Vec<Step> {
+fn seeded_steps(kinds: &[LoanStepKind], seed: u64) -> Vec<Step> {
     let rng = &mut Rng(seed);
     kinds.iter().map(|kind| Step::of(*kind, rng.next())).collect()
 }
 
 #[test]
-fn invariants_hold_after_ordered_triples_from_each_state() {
+fn invariants_hold_after_three_event_sequences_from_each_loan_state() {
     let stride = std::env::var("FEN_LOAN_TRIPLES").map_or(1_103, |text| text.parse().unwrap());
-    let all_kinds = [&KINDS[..], &[Kind::Overpay, Kind::Refund, Kind::Recover]].concat();
+    let all_kinds =
+        [&STEP_KINDS[..], &[LoanStepKind::Overpay, LoanStepKind::Refund, LoanStepKind::Recover]].concat();
     let count = all_kinds.len();
     let mut failures = Vec::new();
-    for number in (0..STEPS_TO_EACH_STATE.len() * count.pow(3)).step_by(stride) {
+    for number in (0..SETUP_STEPS_BY_LOAN_STATE.len() * count.pow(3)).step_by(stride) {
         let triple = [0, 1, 2].map(|place| all_kinds[number / count.pow(place) % count]);
-        let kinds = [STEPS_TO_EACH_STATE[number / count.pow(3)], &triple].concat();
+        let kinds = [SETUP_STEPS_BY_LOAN_STATE[number / count.pow(3)], &triple].concat();
         let steps = seeded_steps(&kinds, u64::try_from(number).unwrap());
         // There are 27 kinds and 8 products, so each pair of kinds occurs with each product.
         failures.extend(
@@ -320,7 +325,7 @@ fn invariants_hold_after_ordered_triples_from_each_state() {
 /// Behaviour version 5 has the defects that the invariants were written for, so it serves as their mutation.
 #[test]
 fn invariants_detect_the_defects_of_behaviour_version_5() {
-    use Kind::{
+    use LoanStepKind::{
         ChangePeriods, ChangeRate, DeferFar, Draw, MoveDueDate, RepayAhead, RepayDue, Restructure, Wait,
         WriteOff,
     };
@@ -328,7 +333,7 @@ fn invariants_detect_the_defects_of_behaviour_version_5() {
     let holidays =
         [("period.unit", "day"), ("holidays.roll", "following"), ("holidays.weekend", "saturday,sunday")];
     daily.overrides.extend(holidays.map(|(key, value)| (key, value.to_owned())));
-    let defects: [(&str, &str, Setup, &[Kind]); 13] = [
+    let defects: [(&str, &str, LoanSetup, &[LoanStepKind]); 13] = [
         (
             "a new rate changes the billed subsidy",
             "L2",
@@ -376,15 +381,15 @@ fn random_sequences_violate_the_invariants_under_behaviour_version_5() {
 
 /// The view is not versioned, so this defect is put back by hand.
 #[test]
-fn principal_net_of_advance_interest_violates_l1() {
-    let mut loan = CheckedLoan::disburse(&example(4), Behaviour::NEWEST).ok().unwrap();
-    loan.step(&Step::of(Kind::RepayAhead, 0));
+fn deducting_prepaid_interest_from_principal_violates_an_invariant() {
+    let mut loan = InvariantCheckedLoan::disburse(&example(4), Behaviour::NEWEST).ok().unwrap();
+    loan.step(&Step::of(LoanStepKind::RepayAhead, 0));
     assert!(loan.violations.is_empty());
     let mut after = loan.scenario.observe().unwrap();
     let in_advance = after.view.interest_paid_in_advance();
     after.view.owed_today.principal -= in_advance;
     let (product, latest_event_on) = (&loan.scenario.product, loan.latest_event_on);
-    let transition = Transition {
+    let transition = LoanTransition {
         product,
         before: &loan.state,
         after: &after,

@@ -2,8 +2,11 @@
 
 use super::advance::rate_changes;
 use super::fees::{current_instalment_fee, future_instalment_fees};
-use super::invariants::{Check, Invariant, ROUNDING_TOLERANCE, Transition, income, is_paid_ahead};
-use super::scenario::Observation;
+use super::invariants::{
+    Invariant, InvariantResult, LoanTransition, ROUNDING_TOLERANCE, interest_and_penalty_income,
+    is_paid_ahead,
+};
+use super::scenario::ObservedLoanState;
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
 use fen_book::loan::pricing::Repricing;
@@ -15,10 +18,10 @@ use fen_book::loan::view::{LoanState, LoanView};
 use fen_terms::{Day, Percent};
 
 pub(crate) const PRICING_INVARIANTS: [Invariant; 5] = [
-    ("quote", payoff_amount_settles),
+    ("quote", paying_payoff_amount_closes_loan),
     ("waiver", waiver_lowers_the_debt_by_its_amount),
     ("settlement", settlement_waives_the_rest),
-    ("sale", buyer_owes_the_price),
+    ("sale", loan_buyer_owes_the_sale_price),
     ("fee", fee_is_earned_once),
 ];
 
@@ -26,17 +29,20 @@ fn waived(view: &LoanView) -> i128 {
     view.rows.iter().map(|row| row.waived.total().get()).sum()
 }
 
-fn amount(step: &Transition<'_>) -> i128 {
+fn amount(step: &LoanTransition<'_>) -> i128 {
     step.operation.and_then(|event| event.amount).unwrap_or(0)
 }
 
-fn payoff_amount_settles(step: &Transition<'_>) -> Check {
+fn paying_payoff_amount_closes_loan(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
-    if step.is_any_op_today(&["prepay"]) && amount(step) == before.payoff.get() && before.overpaid.is_zero() {
+    if step.is_one_of_events_today(&["prepay"])
+        && amount(step) == before.payoff.get()
+        && before.overpaid.is_zero()
+    {
         let is_closed = after.outstanding.total().is_zero() && after.overpaid.is_zero();
         require!(is_closed, "the payoff amount left {:?}, overpaid {:?}", after.outstanding, after.overpaid);
     }
-    if step.is_any_op_today(&["repay", "prepay"]) && amount(step) <= before.payoff.get() {
+    if step.is_one_of_events_today(&["repay", "prepay"]) && amount(step) <= before.payoff.get() {
         require!(
             after.overpaid <= before.overpaid,
             "less than the payoff amount overpaid {:?}",
@@ -46,23 +52,24 @@ fn payoff_amount_settles(step: &Transition<'_>) -> Check {
     Ok(())
 }
 
-fn waiver_lowers_the_debt_by_its_amount(step: &Transition<'_>) -> Check {
+fn waiver_lowers_the_debt_by_its_amount(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
-    if step.is_any_op_today(&["waive_debt"]) {
+    if step.is_one_of_events_today(&["waive_debt"]) {
         require!(waived(after) - waived(before) == amount(step), "{} is waived in all", waived(after));
         // The payoff amount is never negative.
         // An advance payment may now cover more instalments, with their fees.
         let [was, is] = [before, after].map(|view| view.payoff - view.owed_today.fees - view.paid.fees);
         let lowered = (was - is).get();
-        let is_equal = (lowered - amount(step)).abs() <= ROUNDING_TOLERANCE + step.settlement_day_interest();
+        let is_equal =
+            (lowered - amount(step)).abs() <= ROUNDING_TOLERANCE + step.settlement_day_interest_max();
         require!(is_equal || after.payoff.is_zero(), "the settlement amount fell by {lowered}");
     }
     Ok(())
 }
 
-fn settlement_waives_the_rest(step: &Transition<'_>) -> Check {
+fn settlement_waives_the_rest(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
-    if !step.is_any_op_today(&["settle"]) {
+    if !step.is_one_of_events_today(&["settle"]) {
         return Ok(());
     }
     require!(
@@ -76,7 +83,7 @@ fn settlement_waives_the_rest(step: &Transition<'_>) -> Check {
     require!(forgiven == expected, "{forgiven} was waived, not {expected}");
     if before.standing.is_non_accrual && step.product.subsidy.is_none() {
         let paid = |view: &LoanView| (view.paid.interest + view.paid.penalties).get();
-        let gain = income(step.after) - income(step.before);
+        let gain = interest_and_penalty_income(step.after) - interest_and_penalty_income(step.before);
         require!(
             gain <= (paid(after) - paid(before)).max(0) + ROUNDING_TOLERANCE,
             "income rose by {gain} without a payment"
@@ -85,15 +92,18 @@ fn settlement_waives_the_rest(step: &Transition<'_>) -> Check {
     Ok(())
 }
 
-fn buyer_owes_the_price(step: &Transition<'_>) -> Check {
+fn loan_buyer_owes_the_sale_price(step: &LoanTransition<'_>) -> InvariantResult {
     let (posted, gain) = (step.after.sale_result, step.after.pricing.sale_gain.unwrap_or_default());
     require!(posted == gain, "the gain is {gain:?}, but {posted:?} is posted");
-    let price =
-        step.operation.and_then(|event| event.option("price")).filter(|_| step.is_any_op_today(&["sell"]));
+    let price = step
+        .operation
+        .and_then(|event| event.option("price"))
+        .filter(|_| step.is_one_of_events_today(&["sell"]));
     if let Some(price) = price {
         let (owed, price) = (step.after.ledger[Role::Sold].get(), price.parse::<i128>().unwrap());
         require!(owed == price, "the buyer owes {owed}");
-        let losses = |state: &Observation| state.ledger[Role::Recovery] + state.ledger[Role::WrittenOff];
+        let losses =
+            |state: &ObservedLoanState| state.ledger[Role::Recovery] + state.ledger[Role::WrittenOff];
         require!(losses(step.after) == losses(step.before), "the sale changed the credit losses");
         let before = &step.before.view;
         if before.state == LoanState::Active
@@ -104,7 +114,7 @@ fn buyer_owes_the_price(step: &Transition<'_>) -> Check {
             // Advance payments in the current period can only have lowered the payoff amount.
             let excess = gain.get() - (price - (before.payoff - current_instalment_fee(before)).get());
             require!(
-                excess <= ROUNDING_TOLERANCE + step.settlement_day_interest(),
+                excess <= ROUNDING_TOLERANCE + step.settlement_day_interest_max(),
                 "the gain is {excess} too high"
             );
         }
@@ -112,8 +122,8 @@ fn buyer_owes_the_price(step: &Transition<'_>) -> Check {
     Ok(())
 }
 
-fn fee_is_earned_once(step: &Transition<'_>) -> Check {
-    let Observation { view, ledger, pricing, .. } = step.after;
+fn fee_is_earned_once(step: &LoanTransition<'_>) -> InvariantResult {
+    let ObservedLoanState { view, ledger, pricing, .. } = step.after;
     let (Some(unearned), Some(before)) = (pricing.unearned_fee, step.before.pricing.unearned_fee) else {
         return Ok(());
     };
@@ -130,12 +140,12 @@ fn fee_is_earned_once(step: &Transition<'_>) -> Check {
         let charged = charged - future_instalment_fees(view).sum::<Money>();
         require!(unearned - ledger[Role::FeeIncome] == charged, "{charged:?} was charged: {ledger:?}");
     }
-    if step.is_any_op_today(&["reschedule", "write_off"])
+    if step.is_one_of_events_today(&["reschedule", "write_off"])
         && view.outstanding.principal == step.before.view.outstanding.principal
     {
         require!(unearned >= before, "{before:?} of fees fell to {unearned:?} without time or payment");
     }
-    if step.is_any_op_today(&["write_off"]) && step.before.view.given_up.is_none() {
+    if step.is_one_of_events_today(&["write_off"]) && step.before.view.given_up.is_none() {
         let earned = step.before.ledger[Role::FeeIncome] - ledger[Role::FeeIncome];
         require!(
             earned.get() <= ROUNDING_TOLERANCE || is_paid_ahead(&step.before.view),
@@ -146,7 +156,10 @@ fn fee_is_earned_once(step: &Transition<'_>) -> Check {
 }
 
 /// Checks an earlier quote for today against the loan.
-pub(crate) fn quote_matches(quote: Result<PayoffQuote, LoanStatus>, view: &LoanView) -> Check {
+pub(crate) fn payoff_quote_matches_loan(
+    quote: Result<PayoffQuote, LoanStatus>,
+    view: &LoanView,
+) -> InvariantResult {
     match quote {
         Ok(quote) => {
             let (quoted, actual) =
@@ -161,11 +174,11 @@ pub(crate) fn quote_matches(quote: Result<PayoffQuote, LoanStatus>, view: &LoanV
 }
 
 /// Checks a preview against the status of the event and the loan after it.
-pub(crate) fn preview_matches(
+pub(crate) fn reschedule_preview_matches_loan(
     preview: Result<LoanView, LoanStatus>,
     status: LoanStatus,
     view: &LoanView,
-) -> Check {
+) -> InvariantResult {
     let predicted = preview.as_ref().err().copied().unwrap_or(LoanStatus::Created);
     require!(predicted == status, "{predicted} became {status}");
     if let Ok(preview) = preview {
@@ -176,7 +189,7 @@ pub(crate) fn preview_matches(
     Ok(())
 }
 
-fn hundredths(percent: Percent) -> i128 {
+fn percent_to_basis_points(percent: Percent) -> i128 {
     i128::from(percent.numerator()) * 100 / i128::from(percent.denominator())
 }
 
@@ -184,9 +197,9 @@ fn hundredths(percent: Percent) -> i128 {
 pub(crate) fn announced_rate_is_applied(
     announced: &[Repricing],
     start: Day,
-    state: &Observation,
+    state: &ObservedLoanState,
     product: &Product,
-) -> Check {
+) -> InvariantResult {
     let is_closed_now = |change: &&Repricing| (start..state.view.as_of).contains(&change.from);
     let is_open = state.view.state == LoanState::Active && state.view.outstanding.principal.is_positive();
     let Some(change) = announced.last().filter(is_closed_now).filter(|_| is_open) else { return Ok(()) };
@@ -195,16 +208,22 @@ pub(crate) fn announced_rate_is_applied(
     if agreed.is_some_and(|(event, _)| event.effective_on >= change.from) {
         return Ok(());
     }
-    let mut expected = hundredths(change.rate.percent);
+    let mut expected = percent_to_basis_points(change.rate.percent);
     if let Some(floating) = product.pricing.floating {
         let earlier = agreed
             .and_then(|(event, _)| announced.iter().rfind(|earlier| earlier.from <= event.effective_on));
         let reference = earlier.map_or(floating.reference, |earlier| earlier.rate.percent);
         let rate = agreed.map_or(state.loan.contract.terms.rate.percent, |(_, rate)| rate);
-        expected += hundredths(rate) - hundredths(reference);
+        expected += percent_to_basis_points(rate) - percent_to_basis_points(reference);
     }
-    let expected = expected
-        .clamp(product.rate.min.map_or(0, hundredths), product.rate.max.map_or(i128::MAX, hundredths));
-    require!(hundredths(state.view.rate.percent) == expected, "the rate is {}", state.view.rate.percent);
+    let expected = expected.clamp(
+        product.rate.min.map_or(0, percent_to_basis_points),
+        product.rate.max.map_or(i128::MAX, percent_to_basis_points),
+    );
+    require!(
+        percent_to_basis_points(state.view.rate.percent) == expected,
+        "the rate is {}",
+        state.view.rate.percent
+    );
     Ok(())
 }

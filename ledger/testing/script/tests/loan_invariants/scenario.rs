@@ -23,19 +23,19 @@ use serde_json::{Value, json};
 use std::fmt::{self, Write};
 use std::path::Path;
 
-pub(crate) const LOAN: u128 = 5;
+pub(crate) const LOAN_ID: u128 = 5;
 
 /// Named values, as they are written in a script: `key=value`, with dots for nested keys.
-pub(crate) type Options = Vec<(&'static str, String)>;
+pub(crate) type ScriptOptions = Vec<(&'static str, String)>;
 
 /// The product and the loan of a scenario.
 #[derive(Clone, Debug)]
-pub(crate) struct Setup {
+pub(crate) struct LoanSetup {
     /// The example product, and the terms that replace its own.
     pub(crate) example: &'static str,
-    pub(crate) overrides: Options,
+    pub(crate) overrides: ScriptOptions,
     /// The terms that the loan specifies.
-    pub(crate) terms: Options,
+    pub(crate) terms: ScriptOptions,
     pub(crate) amount: i128,
     pub(crate) starts_on: Day,
 }
@@ -46,7 +46,7 @@ pub(crate) struct Operation {
     pub(crate) op: &'static str,
     pub(crate) amount: Option<i128>,
     pub(crate) on: Day,
-    pub(crate) options: Options,
+    pub(crate) options: ScriptOptions,
 }
 
 impl Operation {
@@ -56,7 +56,7 @@ impl Operation {
 }
 
 /// Everything that the invariants may read: the public views and the control accounts.
-pub(crate) struct Observation {
+pub(crate) struct ObservedLoanState {
     pub(crate) view: LoanView,
     pub(crate) ledger: Position,
     /// The credit balance of the account for gains and losses on sales.
@@ -67,7 +67,7 @@ pub(crate) struct Observation {
     pub(crate) loan: Loan,
 }
 
-impl fmt::Display for Observation {
+impl fmt::Display for ObservedLoanState {
     /// Writes the rows and the control accounts. Parts are principal, interest, fees and penalties.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts =
@@ -101,7 +101,7 @@ pub(crate) struct LoanHarness {
     pub(crate) announced: Vec<Repricing>,
 }
 
-fn set(object: &mut Value, options: &Options) {
+fn set_json_fields(object: &mut Value, options: &ScriptOptions) {
     for (path, text) in options {
         let (parents, key) = path.rsplit_once('.').unwrap_or(("", path));
         let parents = parents.split('.').filter(|name| !name.is_empty());
@@ -115,7 +115,7 @@ fn set(object: &mut Value, options: &Options) {
     }
 }
 
-fn format_options(options: &Options) -> String {
+fn format_options(options: &ScriptOptions) -> String {
     options.iter().fold(String::new(), |text, (key, value)| match *key {
         "event_id" => format!("{text} event=e{value}"),
         "product_id" | "account_id" => text,
@@ -131,12 +131,12 @@ fn parse(line: &Value) -> ExecCommand {
 
 impl LoanHarness {
     /// Creates a book with the product, ready for the disbursement.
-    pub(crate) fn new(setup: &Setup, behaviour: Behaviour) -> Self {
+    pub(crate) fn new(setup: &LoanSetup, behaviour: Behaviour) -> Self {
         let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../ops/examples/products");
         let text = std::fs::read_to_string(directory.join(setup.example).with_extension("toml")).unwrap();
         let mut line = serde_json::to_value(text.parse::<toml::Table>().unwrap()).unwrap();
         line["op"] = json!("put_product");
-        set(&mut line, &setup.overrides);
+        set_json_fields(&mut line, &setup.overrides);
         let ExecCommand::PutProducts(products) = parse(&line) else { panic!("expected a product") };
         let product = products.into_iter().next().unwrap();
         let (today, example, overrides) = (setup.starts_on, setup.example, format_options(&setup.overrides));
@@ -181,9 +181,8 @@ impl LoanHarness {
     pub(crate) fn submit(&mut self, operation: &Operation) -> LoanStatus {
         self.events += 1;
         let Operation { op, amount, on, options } = operation;
-        let mut line =
-            json!({"op": op, "id": self.events, "loan_id": LOAN.to_string(), "effective_on": on.to_string()});
-        set(&mut line, options);
+        let mut line = json!({"op": op, "id": self.events, "loan_id": LOAN_ID.to_string(), "effective_on": on.to_string()});
+        set_json_fields(&mut line, options);
         let mut words = format!("{} loan", op.replace('_', "-"));
         if *op == "disburse" {
             (line["product_id"], line["account_id"]) = (json!(self.product.id.to_string()), json!(1));
@@ -196,12 +195,12 @@ impl LoanHarness {
             line["amount"] = json!(amount.to_string());
             write!(words, " {}.{:02}", amount / 100, amount % 100).unwrap();
         }
-        let named: Options = options.iter().filter(|(key, _)| *key != "kind").cloned().collect();
+        let named: ScriptOptions = options.iter().filter(|(key, _)| *key != "kind").cloned().collect();
         let ExecCommand::Loans(_, events) = parse(&line) else { panic!("expected a loan event") };
         let orders: Vec<_> = events.into_iter().map(LoanEventRequest::into_command).collect();
         self.preview = None;
         if let LoanAction::Reschedule(change) = orders[0].act {
-            self.preview = Some(self.book.preview_reschedule(LOAN, change, Some(*on)));
+            self.preview = Some(self.book.preview_reschedule(LOAN_ID, change, Some(*on)));
         }
         let orders = LoanCommand::Orders(orders);
         writeln!(self.script, "{words} id=e{} on={on}{}", self.events, format_options(&named)).unwrap();
@@ -210,7 +209,7 @@ impl LoanHarness {
     }
 
     /// Registers a product version with a new reference rate, or else a new fixed rate.
-    pub(crate) fn announce(&mut self, change: Repricing) {
+    pub(crate) fn announce_rate_change(&mut self, change: Repricing) {
         let mut product = self.product.clone();
         let Repricing { rate: Rate { basis, percent }, from } = change;
         let terms = if let Some(floating) = &mut product.pricing.floating {
@@ -235,8 +234,8 @@ impl LoanHarness {
         self.today = through.plus_days(1).unwrap();
     }
 
-    pub(crate) fn observe(&self) -> Option<Observation> {
-        let view = self.book.loans().view(LOAN, self.book.accounts())?;
+    pub(crate) fn observe(&self) -> Option<ObservedLoanState> {
+        let view = self.book.loans().view(LOAN_ID, self.book.accounts())?;
         let mut ledger = Position::default();
         let balance = |id| {
             let account = self.book.account(id)?;
@@ -250,8 +249,9 @@ impl LoanHarness {
         }
         let sale_result = -balance(sale_result_account(self.product.ledger)).unwrap_or_default();
         let (loans, accounts) = (self.book.loans(), self.book.accounts());
-        let (pricing, loan) = (loans.pricing(LOAN, accounts)?, loans.loan(LOAN, accounts)?.into_owned());
-        Some(Observation {
+        let (pricing, loan) =
+            (loans.pricing(LOAN_ID, accounts)?, loans.loan(LOAN_ID, accounts)?.into_owned());
+        Some(ObservedLoanState {
             view,
             ledger,
             sale_result,

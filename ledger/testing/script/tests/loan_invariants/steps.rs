@@ -1,7 +1,7 @@
 //! Random products and steps. A step stores its kind and a seed, and derives its amounts and dates from the
 //! loan's state when it runs, so that other steps can be removed when a failure is shrunk.
 
-use super::scenario::{LoanHarness, Operation, Options, Setup};
+use super::scenario::{LoanHarness, LoanSetup, Operation, ScriptOptions};
 use fen_book::loan::row::RowKind;
 use fen_book::loan::view::LoanView;
 use fen_terms::{Day, RateBasis};
@@ -31,7 +31,7 @@ impl Rng {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Kind {
+pub(crate) enum LoanStepKind {
     Wait(i64),
     RepayDue,
     RepayPart,
@@ -73,8 +73,8 @@ pub(crate) enum Kind {
 }
 
 /// All kinds of events, and one day-end.
-pub(crate) const KINDS: [Kind; 24] = {
-    use Kind::{
+pub(crate) const STEP_KINDS: [LoanStepKind; 24] = {
+    use LoanStepKind::{
         ChangePeriods, ChangeRate, Charge, ChargeOff, Chargeback, Draw, MoveDueDate, Prepay, Reamortise,
         RepayAhead, RepayDue, RepayPart, Restructure, Reverse, Sell, Settle, Wait, Waive, WriteOff,
     };
@@ -98,50 +98,50 @@ pub(crate) const KINDS: [Kind; 24] = {
         ChargeOff,
         WriteOff,
         Sell,
-        Kind::WaiveInterest,
-        Kind::WaivePrincipal,
-        Kind::Reprice,
-        Kind::Negotiate,
-        Kind::SellAt,
+        LoanStepKind::WaiveInterest,
+        LoanStepKind::WaivePrincipal,
+        LoanStepKind::Reprice,
+        LoanStepKind::Negotiate,
+        LoanStepKind::SellAt,
     ]
 };
 
-/// The number of leading [`KINDS`] that every seed uses.
-const BASIC_KINDS: usize = 19;
+/// The number of leading [`STEP_KINDS`] that every seed uses.
+const BASIC_STEP_KIND_COUNT: usize = 19;
 
 /// The first seed that also uses the other kinds and the pricing rules. Lower seeds keep their sequences, on
 /// which the regression tests rely.
-pub(crate) const FIRST_EXTENDED_SEED: u64 = 1_000_000;
+pub(crate) const FIRST_SEED_WITH_PRICING_RULES: u64 = 1_000_000;
 
 /// The first seed that also uses long deferrals, and weekly loans across a long holiday.
-const FIRST_LONG_TERM_SEED: u64 = 2_000_000;
+const FIRST_SEED_WITH_LONG_DEFERRALS: u64 = 2_000_000;
 
 /// The first seed that also uses grace on interest, instalment fees, late fees and more events on due dates.
-const FIRST_GRACE_SEED: u64 = 3_000_000;
+const FIRST_SEED_WITH_GRACE_PERIODS: u64 = 3_000_000;
 
 /// The seeds that also use overpayments, refunds and partial recoveries.
-const REFUND_SEEDS: std::ops::Range<u64> = 7_000_000..FIRST_SWARM_SEED;
+const SEEDS_WITH_REFUNDS: std::ops::Range<u64> = 7_000_000..FIRST_SEED_WITH_FEW_STEP_KINDS;
 
 /// The first seed whose events are of only a few kinds.
-const FIRST_SWARM_SEED: u64 = 10_000_000;
+const FIRST_SEED_WITH_FEW_STEP_KINDS: u64 = 10_000_000;
 
 /// The first seed whose product combines many rare rules.
-const FIRST_RARE_RULES_SEED: u64 = 20_000_000;
+const FIRST_SEED_WITH_RARE_RULES: u64 = 20_000_000;
 
 /// The first seed whose events all recalculate the same one or two periods.
-const FIRST_DENSE_SEED: u64 = 30_000_000;
+const FIRST_SINGLE_PERIOD_SEED: u64 = 30_000_000;
 
 /// The first dense seed that also uses every other kind, a subsidy cap that is reached, and interest to the next due date.
-const FIRST_MIXED_DENSE_SEED: u64 = 40_000_000;
+const FIRST_MIXED_SINGLE_PERIOD_SEED: u64 = 40_000_000;
 
 /// Returns the product and the ten steps of a seed.
-pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
-    if seed >= FIRST_DENSE_SEED {
-        return dense_sequence(seed);
+pub(crate) fn random_sequence(seed: u64) -> (LoanSetup, Vec<Step>) {
+    if seed >= FIRST_SINGLE_PERIOD_SEED {
+        return single_period_event_sequence(seed);
     }
-    if seed < FIRST_RARE_RULES_SEED {
+    if seed < FIRST_SEED_WITH_RARE_RULES {
         let (setup, mut steps) = generate_sequence(seed);
-        if REFUND_SEEDS.contains(&seed) {
+        if SEEDS_WITH_REFUNDS.contains(&seed) {
             add_refunds_and_recoveries(&mut steps, &mut Rng(!seed));
         }
         return (setup, steps);
@@ -149,7 +149,11 @@ pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
     // Most defects need several rare rules at once, so this takes the candidate that has the most. Candidates keep the
     // seed's remainder by 3, which decides the behaviour version, and half of them are swarm seeds.
     let rng = &mut Rng(seed);
-    let first = if rng.one_in(2) { FIRST_GRACE_SEED } else { FIRST_SWARM_SEED.next_multiple_of(3) };
+    let first = if rng.one_in(2) {
+        FIRST_SEED_WITH_GRACE_PERIODS
+    } else {
+        FIRST_SEED_WITH_FEW_STEP_KINDS.next_multiple_of(3)
+    };
     let candidates = (0..24).map(|_| generate_sequence(first + rng.next() % 2_000_000 * 3 + seed % 3));
     let (setup, _) = candidates.max_by_key(|(setup, _)| count_rare_rules(setup)).unwrap();
     (setup, generate_sequence(first + rng.next() % 2_000_000 * 3).1)
@@ -157,42 +161,55 @@ pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
 
 /// Returns events that split, reprice or reopen a period, with only short waits between them. Uniform sequences rarely
 /// put three of them into one period. Every second product has a subsidy.
-fn dense_sequence(seed: u64) -> (Setup, Vec<Step>) {
-    use Kind::{ChangePeriods, ChangeRate, Draw, MoveDueDate, Prepay, RepayAhead, Restructure, Settle};
+fn single_period_event_sequence(seed: u64) -> (LoanSetup, Vec<Step>) {
+    use LoanStepKind::{
+        ChangePeriods, ChangeRate, Draw, MoveDueDate, Prepay, RepayAhead, Restructure, Settle,
+    };
     let rng = &mut Rng(seed);
-    let candidate =
-        |rng: &mut Rng| generate_sequence(FIRST_GRACE_SEED + rng.next() % 2_000_000 * 3 + seed % 3);
+    let candidate = |rng: &mut Rng| {
+        generate_sequence(FIRST_SEED_WITH_GRACE_PERIODS + rng.next() % 2_000_000 * 3 + seed % 3)
+    };
     let (mut setup, _) = candidate(rng);
     while seed.is_multiple_of(2) && setup.example != "consumer-loan" {
         (setup, _) = candidate(rng);
     }
     let kinds = [Settle, Draw, Draw, ChangeRate, ChangeRate, Prepay, RepayAhead, MoveDueDate, ChangePeriods];
-    let kinds = [&kinds[..], &[Restructure, Kind::Wait(1), Kind::Wait(9), Kind::WaitUntilDue]].concat();
-    let mut steps = vec![Step::of(Kind::Wait(rng.choose(&[9, 17, 45])), 0)];
+    let kinds = [
+        &kinds[..],
+        &[Restructure, LoanStepKind::Wait(1), LoanStepKind::Wait(9), LoanStepKind::WaitUntilDue],
+    ]
+    .concat();
+    let mut steps = vec![Step::of(LoanStepKind::Wait(rng.choose(&[9, 17, 45])), 0)];
     while steps.len() < 10 {
         // A settled loan accepts little else than a draw.
         let is_settled = steps.last().is_some_and(|step| step.kind == Settle);
         let kind = if is_settled && rng.one_in(2) { Draw } else { rng.choose(&kinds) };
         steps.push(Step { kind, ..Step::random(rng) });
     }
-    if seed >= FIRST_MIXED_DENSE_SEED {
-        mix_in_other_kinds(&mut steps, rng);
+    if seed >= FIRST_MIXED_SINGLE_PERIOD_SEED {
+        mix_in_other_step_kinds(&mut steps, rng);
         add_rare_contract_terms(&mut setup, rng);
     }
     (setup, steps)
 }
 
 /// Replaces a third of the events with two other kinds.
-fn mix_in_other_kinds(steps: &mut [Step], rng: &mut Rng) {
-    let others = [Kind::Wait(45), Kind::MoveToToday, Kind::ChargeLater, Kind::Overpay, Kind::Refund];
-    let all = [&KINDS[..], &others].concat();
+fn mix_in_other_step_kinds(steps: &mut [Step], rng: &mut Rng) {
+    let others = [
+        LoanStepKind::Wait(45),
+        LoanStepKind::MoveToToday,
+        LoanStepKind::ChargeLater,
+        LoanStepKind::Overpay,
+        LoanStepKind::Refund,
+    ];
+    let all = [&STEP_KINDS[..], &others].concat();
     let kinds = [(); 2].map(|()| rng.choose(&all));
     for step in steps.iter_mut().skip(1) {
         step.kind = if rng.one_in(3) { rng.choose(&kinds) } else { step.kind };
     }
 }
 
-fn add_rare_contract_terms(setup: &mut Setup, rng: &mut Rng) {
+fn add_rare_contract_terms(setup: &mut LoanSetup, rng: &mut Rng) {
     if setup.example == "consumer-loan" && rng.one_in(3) {
         setup.overrides.extend(options(&[("subsidy.per_borrower", rng.choose(&["50.00", "150.00"]))]));
     }
@@ -208,18 +225,21 @@ fn add_rare_contract_terms(setup: &mut Setup, rng: &mut Rng) {
 /// into the event that only such a loan accepts.
 fn add_refunds_and_recoveries(steps: &mut [Step], rng: &mut Rng) {
     let mut follow_up = None;
-    for step in steps.iter_mut().filter(|step| !matches!(step.kind, Kind::Wait(_) | Kind::WaitUntilDue)) {
-        if step.kind == Kind::Settle && rng.one_in(2) {
-            (step.kind, follow_up) = (Kind::Overpay, Some(Kind::Refund));
-        } else if step.kind == Kind::WriteOff {
-            follow_up = Some(Kind::Recover);
+    for step in steps
+        .iter_mut()
+        .filter(|step| !matches!(step.kind, LoanStepKind::Wait(_) | LoanStepKind::WaitUntilDue))
+    {
+        if step.kind == LoanStepKind::Settle && rng.one_in(2) {
+            (step.kind, follow_up) = (LoanStepKind::Overpay, Some(LoanStepKind::Refund));
+        } else if step.kind == LoanStepKind::WriteOff {
+            follow_up = Some(LoanStepKind::Recover);
         } else if rng.one_in(3) {
             step.kind = follow_up.unwrap_or(step.kind);
         }
     }
 }
 
-fn count_rare_rules(setup: &Setup) -> usize {
+fn count_rare_rules(setup: &LoanSetup) -> usize {
     let is_rare = |(key, value): &&(&str, String)| {
         key.starts_with("grace.")
             || matches!(*key, "period.unit" | "fees.late.after_days" | "floating.from")
@@ -229,17 +249,17 @@ fn count_rare_rules(setup: &Setup) -> usize {
     setup.overrides.iter().filter(is_rare).count()
 }
 
-fn generate_sequence(seed: u64) -> (Setup, Vec<Step>) {
+fn generate_sequence(seed: u64) -> (LoanSetup, Vec<Step>) {
     let rng = &mut Rng(seed);
     let mut setup = random_setup(rng);
     let mut steps: Vec<Step> = (0..10).map(|_| Step::random(rng)).collect();
-    if seed < FIRST_EXTENDED_SEED {
+    if seed < FIRST_SEED_WITH_PRICING_RULES {
         return (setup, steps);
     }
     for step in &mut steps {
-        if !matches!(step.kind, Kind::Wait(_)) && rng.one_in(4) {
-            let end = if rng.one_in(2) { KINDS.len() } else { BASIC_KINDS + 3 };
-            step.kind = rng.choose(&KINDS[BASIC_KINDS..end]);
+        if !matches!(step.kind, LoanStepKind::Wait(_)) && rng.one_in(4) {
+            let end = if rng.one_in(2) { STEP_KINDS.len() } else { BASIC_STEP_KIND_COUNT + 3 };
+            step.kind = rng.choose(&STEP_KINDS[BASIC_STEP_KIND_COUNT..end]);
         }
     }
     // Seeds that start under an earlier behaviour version have no pricing rules at first.
@@ -250,53 +270,55 @@ fn generate_sequence(seed: u64) -> (Setup, Vec<Step>) {
     if !seed.is_multiple_of(3) && setup.terms.iter().any(|(key, _)| *key == "annual_rate") && rng.one_in(2) {
         setup.overrides.extend(options(&[("floating.reference", "3"), ("floating.from", "2026-01-01")]));
     }
-    if seed >= FIRST_LONG_TERM_SEED {
-        for step in steps.iter_mut().filter(|step| matches!(step.kind, Kind::MoveDueDate | Kind::Restructure))
+    if seed >= FIRST_SEED_WITH_LONG_DEFERRALS {
+        for step in steps
+            .iter_mut()
+            .filter(|step| matches!(step.kind, LoanStepKind::MoveDueDate | LoanStepKind::Restructure))
         {
-            step.kind = if rng.one_in(4) { Kind::DeferFar } else { step.kind };
+            step.kind = if rng.one_in(4) { LoanStepKind::DeferFar } else { step.kind };
         }
         if setup.overrides.contains(&("interest_accrual", "daily".to_owned())) && rng.one_in(6) {
             make_weekly_across_holiday(&mut setup, rng);
         }
     }
-    if seed >= FIRST_GRACE_SEED {
+    if seed >= FIRST_SEED_WITH_GRACE_PERIODS {
         add_grace_and_fees(&mut setup, rng);
         for step in &mut steps {
             let rare = [
-                (matches!(step.kind, Kind::Wait(_)), Kind::WaitUntilDue),
-                (step.kind == Kind::MoveDueDate, Kind::MoveToToday),
-                (step.kind == Kind::Charge, Kind::ChargeLater),
-                (step.kind == Kind::Waive, Kind::WaiveFee),
+                (matches!(step.kind, LoanStepKind::Wait(_)), LoanStepKind::WaitUntilDue),
+                (step.kind == LoanStepKind::MoveDueDate, LoanStepKind::MoveToToday),
+                (step.kind == LoanStepKind::Charge, LoanStepKind::ChargeLater),
+                (step.kind == LoanStepKind::Waive, LoanStepKind::WaiveFee),
             ];
             let replacement = rare.into_iter().find(|(applies, _)| *applies && rng.one_in(4));
             step.kind = replacement.map_or(step.kind, |(_, kind)| kind);
         }
     }
-    if seed >= FIRST_SWARM_SEED {
-        restrict_to_few_kinds(&mut steps, rng);
+    if seed >= FIRST_SEED_WITH_FEW_STEP_KINDS {
+        restrict_to_four_step_kinds(&mut steps, rng);
     }
     (setup, steps)
 }
 
 /// Draws all events from four kinds, and ends half of the waits on a due date. This is swarm testing: each kind then
 /// occurs repeatedly and in every order with the other three, which uniform sequences rarely reach.
-fn restrict_to_few_kinds(steps: &mut [Step], rng: &mut Rng) {
-    use Kind::{
+fn restrict_to_four_step_kinds(steps: &mut [Step], rng: &mut Rng) {
+    use LoanStepKind::{
         ChargeLater, DeferFar, MoveToToday, Reprice, Settle, WaiveFee, WaiveInterest, WaivePrincipal,
     };
     let others = [Settle, WaiveInterest, WaivePrincipal, WaivePrincipal, Reprice, DeferFar, MoveToToday];
-    let all = [&KINDS[1..CONTINUING_KINDS], &others, &[ChargeLater, WaiveFee]].concat();
+    let all = [&STEP_KINDS[1..NON_TERMINAL_STEP_KIND_COUNT], &others, &[ChargeLater, WaiveFee]].concat();
     let kinds = [(); 4].map(|()| rng.choose(&all));
     for step in steps {
-        if let Kind::Wait(_) = step.kind {
-            step.kind = if rng.one_in(2) { Kind::WaitUntilDue } else { step.kind };
-        } else if step.kind != Kind::WaitUntilDue {
+        if let LoanStepKind::Wait(_) = step.kind {
+            step.kind = if rng.one_in(2) { LoanStepKind::WaitUntilDue } else { step.kind };
+        } else if step.kind != LoanStepKind::WaitUntilDue {
             step.kind = rng.choose(&kinds);
         }
     }
 }
 
-fn add_grace_and_fees(setup: &mut Setup, rng: &mut Rng) {
+fn add_grace_and_fees(setup: &mut LoanSetup, rng: &mut Rng) {
     let has_instalments = !setup.example.ends_with("receivable");
     for key in ["grace.principal", "grace.interest", "grace.interest_free"] {
         if has_instalments && rng.one_in(6) {
@@ -314,7 +336,7 @@ fn add_grace_and_fees(setup: &mut Setup, rng: &mut Rng) {
 }
 
 /// Makes a loan weekly, with nine days off in its first weeks, like the Spring Festival.
-fn make_weekly_across_holiday(setup: &mut Setup, rng: &mut Rng) {
+fn make_weekly_across_holiday(setup: &mut LoanSetup, rng: &mut Rng) {
     let first = rng.between(3, 30);
     let days: Vec<String> =
         (first..first + 9).map(|day| setup.starts_on.plus_days(day).unwrap().to_string()).collect();
@@ -327,28 +349,28 @@ fn make_weekly_across_holiday(setup: &mut Setup, rng: &mut Rng) {
     ]));
 }
 
-/// The number of leading [`KINDS`] after which a loan continues normally.
-const CONTINUING_KINDS: usize = 15;
+/// The number of leading [`STEP_KINDS`] after which a loan continues normally.
+const NON_TERMINAL_STEP_KIND_COUNT: usize = 15;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Step {
-    pub(crate) kind: Kind,
+    pub(crate) kind: LoanStepKind,
     pub(crate) seed: u64,
     pub(crate) backdated_days: i64,
 }
 
 impl Step {
-    pub(crate) fn of(kind: Kind, seed: u64) -> Self {
+    pub(crate) fn of(kind: LoanStepKind, seed: u64) -> Self {
         Self { kind, seed, backdated_days: 0 }
     }
 
     pub(crate) fn random(rng: &mut Rng) -> Self {
         let kind = if rng.one_in(3) {
-            Kind::Wait(rng.choose(&[1, 9, 17, 31, 45, 100]))
+            LoanStepKind::Wait(rng.choose(&[1, 9, 17, 31, 45, 100]))
         } else if rng.one_in(4) {
-            rng.choose(&KINDS[..BASIC_KINDS])
+            rng.choose(&STEP_KINDS[..BASIC_STEP_KIND_COUNT])
         } else {
-            rng.choose(&KINDS[..CONTINUING_KINDS])
+            rng.choose(&STEP_KINDS[..NON_TERMINAL_STEP_KIND_COUNT])
         };
         Self { kind, seed: rng.next(), backdated_days: if rng.one_in(6) { rng.between(1, 40) } else { 0 } }
     }
@@ -363,69 +385,88 @@ impl Step {
         let (payoff, percent) = (view.payoff.get(), i128::from(rng.between(5, 70)));
         let later = |rng: &mut Rng| on.plus_days(rng.between(1, 70)).unwrap().to_string();
         let kind = |kind| options(&[("kind", kind)]);
-        let (op, amount, options): (_, _, Options) = match self.kind {
-            Kind::Wait(_) | Kind::WaitUntilDue | Kind::Reprice => return None,
-            Kind::RepayDue => ("repay", Some(due), vec![]),
-            Kind::RepayPart => ("repay", Some(due * percent / 100), vec![]),
-            Kind::RepayAhead => ("repay", Some(due + (payoff - due) * percent / 100), vec![]),
-            Kind::Prepay => ("prepay", Some(due + (payoff - due) * percent / 100), vec![]),
-            Kind::Settle => ("prepay", Some(payoff), vec![]),
-            Kind::Overpay => ("repay", Some(payoff + view.drawn.get() * percent / 1_000), vec![]),
-            Kind::Refund => ("refund", Some(view.overpaid.get() * rng.choose(&[40, 100]) / 100), vec![]),
-            Kind::Recover => ("recover", Some(view.given_up?.parts.total().get() * percent / 100), vec![]),
-            Kind::Draw => ("disburse", Some(view.drawn.get() * percent / 100), vec![]),
-            Kind::Charge => {
+        let (op, amount, options): (_, _, ScriptOptions) = match self.kind {
+            LoanStepKind::Wait(_) | LoanStepKind::WaitUntilDue | LoanStepKind::Reprice => return None,
+            LoanStepKind::RepayDue => ("repay", Some(due), vec![]),
+            LoanStepKind::RepayPart => ("repay", Some(due * percent / 100), vec![]),
+            LoanStepKind::RepayAhead => ("repay", Some(due + (payoff - due) * percent / 100), vec![]),
+            LoanStepKind::Prepay => ("prepay", Some(due + (payoff - due) * percent / 100), vec![]),
+            LoanStepKind::Settle => ("prepay", Some(payoff), vec![]),
+            LoanStepKind::Overpay => ("repay", Some(payoff + view.drawn.get() * percent / 1_000), vec![]),
+            LoanStepKind::Refund => {
+                ("refund", Some(view.overpaid.get() * rng.choose(&[40, 100]) / 100), vec![])
+            }
+            LoanStepKind::Recover => {
+                ("recover", Some(view.given_up?.parts.total().get() * percent / 100), vec![])
+            }
+            LoanStepKind::Draw => ("disburse", Some(view.drawn.get() * percent / 100), vec![]),
+            LoanStepKind::Charge => {
                 ("charge", Some(percent * 100), vec![("kind", rng.choose(&["fee", "penalty"]).into())])
             }
-            Kind::ChargeLater => ("charge", Some(percent * 100), later_charge(on, rng)?),
-            Kind::Waive => ("waive", Some(view.outstanding.penalties.get() * percent / 100), kind("penalty")),
-            Kind::WaiveFee => ("waive", Some(view.outstanding.fees.get() * percent / 100), kind("fee")),
-            Kind::Chargeback => ("chargeback", Some(view.paid.total().get() * percent / 100), vec![]),
-            Kind::Reverse if scenario.events < 2 => return None,
-            Kind::Reverse => {
+            LoanStepKind::ChargeLater => {
+                ("charge", Some(percent * 100), future_dated_charge_options(on, rng)?)
+            }
+            LoanStepKind::Waive => {
+                ("waive", Some(view.outstanding.penalties.get() * percent / 100), kind("penalty"))
+            }
+            LoanStepKind::WaiveFee => {
+                ("waive", Some(view.outstanding.fees.get() * percent / 100), kind("fee"))
+            }
+            LoanStepKind::Chargeback => ("chargeback", Some(view.paid.total().get() * percent / 100), vec![]),
+            LoanStepKind::Reverse if scenario.events < 2 => return None,
+            LoanStepKind::Reverse => {
                 ("reverse", None, vec![("event_id", rng.between(2, scenario.events.into()).to_string())])
             }
-            Kind::ChangeRate => ("reschedule", None, vec![("rate", random_rate(rng, view).to_owned())]),
-            Kind::ChangePeriods => {
+            LoanStepKind::ChangeRate => {
+                ("reschedule", None, vec![("rate", random_rate(rng, view).to_owned())])
+            }
+            LoanStepKind::ChangePeriods => {
                 ("reschedule", None, vec![("periods", rng.choose(&[4, 7, 9, 14, 40]).to_string())])
             }
-            Kind::MoveDueDate => ("reschedule", None, moved_due_date(view, on, (-10, 60), rng)?),
-            Kind::MoveToToday => ("reschedule", None, moved_to(view, on)?),
-            Kind::DeferFar if rng.one_in(2) => {
-                ("reschedule", None, moved_due_date(view, on, (60, 1_100), rng)?)
+            LoanStepKind::MoveDueDate => {
+                ("reschedule", None, random_due_date_move(view, on, (-10, 60), rng)?)
             }
-            Kind::DeferFar => {
+            LoanStepKind::MoveToToday => ("reschedule", None, move_next_due_date_to(view, on)?),
+            LoanStepKind::DeferFar if rng.one_in(2) => {
+                ("reschedule", None, random_due_date_move(view, on, (60, 1_100), rng)?)
+            }
+            LoanStepKind::DeferFar => {
                 let first_due_on = on.plus_days(rng.between(60, 1_100))?.to_string();
                 ("reschedule", None, options(&[("first_due_on", &first_due_on), ("periods", "6")]))
             }
-            Kind::Restructure => {
+            LoanStepKind::Restructure => {
                 let mut options =
                     vec![("first_due_on", later(rng)), ("periods", rng.choose(&[3, 6, 8, 40]).to_string())];
                 options.extend(rng.one_in(3).then(|| ("rate", random_rate(rng, view).to_owned())));
                 ("reschedule", None, options)
             }
-            Kind::Reamortise => ("reschedule", None, vec![("reamortise", "yes".to_owned())]),
-            Kind::ChargeOff => ("charge_off", None, vec![]),
-            Kind::WriteOff => ("write_off", None, vec![]),
-            Kind::Sell => ("sell", None, vec![("owner", "9".to_owned())]),
-            Kind::SellAt => (
+            LoanStepKind::Reamortise => ("reschedule", None, vec![("reamortise", "yes".to_owned())]),
+            LoanStepKind::ChargeOff => ("charge_off", None, vec![]),
+            LoanStepKind::WriteOff => ("write_off", None, vec![]),
+            LoanStepKind::Sell => ("sell", None, vec![("owner", "9".to_owned())]),
+            LoanStepKind::SellAt => (
                 "sell",
                 None,
                 vec![("owner", "9".to_owned()), ("price", (payoff * percent / 50 + 1).to_string())],
             ),
-            Kind::WaiveInterest => waiver("interest", view.overdue.interest.get(), rng),
-            Kind::WaivePrincipal => {
+            LoanStepKind::WaiveInterest => random_debt_waiver("interest", view.overdue.interest.get(), rng),
+            LoanStepKind::WaivePrincipal => {
                 let parts = if rng.one_in(2) { view.overdue } else { view.outstanding };
-                waiver("principal", parts.principal.get(), rng)
+                random_debt_waiver("principal", parts.principal.get(), rng)
             }
-            Kind::Negotiate => ("settle", Some(payoff * percent / 70), vec![]),
+            LoanStepKind::Negotiate => ("settle", Some(payoff * percent / 70), vec![]),
         };
         amount.is_none_or(|amount| amount > 0).then_some(Operation { op, amount, on, options })
     }
 }
 
 /// Moves one of the first two open instalments by a number of days within a range.
-fn moved_due_date(view: &LoanView, on: Day, (low, high): (i64, i64), rng: &mut Rng) -> Option<Options> {
+fn random_due_date_move(
+    view: &LoanView,
+    on: Day,
+    (low, high): (i64, i64),
+    rng: &mut Rng,
+) -> Option<ScriptOptions> {
     let open = view.rows.iter().filter(|row| row.kind == RowKind::Instalment && !row.is_settled());
     let from = open.map(|row| row.due_on).nth(usize::from(rng.one_in(3)))?;
     let to = from.max(on).plus_days(rng.between(low, high))?;
@@ -433,18 +474,18 @@ fn moved_due_date(view: &LoanView, on: Day, (low, high): (i64, i64), rng: &mut R
 }
 
 /// Moves the first instalment that is due after a day to that day.
-fn moved_to(view: &LoanView, on: Day) -> Option<Options> {
+fn move_next_due_date_to(view: &LoanView, on: Day) -> Option<ScriptOptions> {
     let next = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > on)?;
     Some(vec![("from", next.due_on.to_string()), ("to", on.to_string())])
 }
 
-fn later_charge(on: Day, rng: &mut Rng) -> Option<Options> {
+fn future_dated_charge_options(on: Day, rng: &mut Rng) -> Option<ScriptOptions> {
     let due_on = on.plus_days(rng.between(1, 180))?.to_string();
     Some(options(&[("kind", rng.choose(&["fee", "penalty"])), ("due_on", &due_on)]))
 }
 
 /// Returns a waiver of all or part of an amount.
-fn waiver(kind: &str, owed: i128, rng: &mut Rng) -> (&'static str, Option<i128>, Options) {
+fn random_debt_waiver(kind: &str, owed: i128, rng: &mut Rng) -> (&'static str, Option<i128>, ScriptOptions) {
     ("waive_debt", Some(owed * rng.choose(&[10, 35, 80, 100]) / 100), options(&[("kind", kind)]))
 }
 
@@ -457,9 +498,9 @@ pub(crate) fn random_rate(rng: &mut Rng, view: &LoanView) -> &'static str {
 }
 
 /// An example product's name, an amount, and the terms that the product leaves to the loan.
-type Example = (&'static str, i128, &'static [(&'static str, &'static str)]);
+type ExampleProduct = (&'static str, i128, &'static [(&'static str, &'static str)]);
 
-const EXAMPLES: [Example; 8] = [
+const EXAMPLE_PRODUCTS: [ExampleProduct; 8] = [
     ("consumer-loan", 10_000_000, &[("annual_rate", "12"), ("periods", "9")]),
     ("microloan", 1_000_000, &[("daily_rate", "0.04"), ("periods", "7")]),
     ("start-up", 9_000_000, &[("annual_rate", "5"), ("periods", "8")]),
@@ -470,23 +511,29 @@ const EXAMPLES: [Example; 8] = [
     ("overdue-receivable", 500_000, &[]),
 ];
 
-fn options(pairs: &[(&'static str, &str)]) -> Options {
+fn options(pairs: &[(&'static str, &str)]) -> ScriptOptions {
     pairs.iter().map(|(key, value)| (*key, (*value).to_owned())).collect()
 }
 
 /// Returns an example product without automatic collection, so that only events repay the loan. Long
 /// schedules are shortened, because each step recalculates them.
-pub(crate) fn example(index: usize) -> Setup {
-    let (example, amount, terms) = EXAMPLES[index % EXAMPLES.len()];
+pub(crate) fn example(index: usize) -> LoanSetup {
+    let (example, amount, terms) = EXAMPLE_PRODUCTS[index % EXAMPLE_PRODUCTS.len()];
     let mut overrides = options(&[("auto_debit", "no")]);
     if matches!(example, "home-renovation" | "technology") {
         overrides.push(("periods", "12".to_owned()));
     }
-    Setup { example, overrides, terms: options(terms), amount, starts_on: Day::parse("2026-01-15").unwrap() }
+    LoanSetup {
+        example,
+        overrides,
+        terms: options(terms),
+        amount,
+        starts_on: Day::parse("2026-01-15").unwrap(),
+    }
 }
 
 /// Returns an example product, or one of the first three with random terms.
-pub(crate) fn random_setup(rng: &mut Rng) -> Setup {
+pub(crate) fn random_setup(rng: &mut Rng) -> LoanSetup {
     let is_unchanged = rng.one_in(3);
     let mut setup = example(usize::try_from(rng.between(0, if is_unchanged { 7 } else { 2 })).unwrap());
     setup.starts_on = setup.starts_on.plus_days(rng.between(0, 364)).unwrap();

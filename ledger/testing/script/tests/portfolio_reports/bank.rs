@@ -61,7 +61,7 @@ impl Bank {
     }
 
     /// Runs one chunk of day-end.
-    pub(super) fn close_chunk(&mut self, through: Day) -> DayEndReply {
+    pub(super) fn run_day_end_chunk(&mut self, through: Day) -> DayEndReply {
         let command = LoanCommand::DayEnd { through: BusinessDate::new(through.number()), loans_max: 0 };
         let Reply::Loans(LoanReply::DayEnd(reply)) = self.apply(&Command::Loans(&command.encode())) else {
             panic!("expected a day-end reply")
@@ -70,12 +70,12 @@ impl Bank {
         reply
     }
 
-    pub(super) fn close(&mut self, through: Day) {
-        while !self.close_chunk(through).is_done {}
+    pub(super) fn close_days_through(&mut self, through: Day) {
+        while !self.run_day_end_chunk(through).is_done {}
     }
 
     /// Takes an incremental checkpoint, and returns the bank that it restores.
-    pub(super) fn restarted(&mut self) -> Self {
+    pub(super) fn restore_from_checkpoint(&mut self) -> Self {
         let frozen = self.book.freeze();
         let rewritten = fen_book::snapshot::Table::OF_OPEN_CHUNK.map(fen_book::snapshot::Table::number);
         self.pages.retain(|(table, _), _| !rewritten.contains(table));
@@ -89,11 +89,14 @@ impl Bank {
             restore.page(*table, *page, bytes).unwrap();
         }
         let restored = Self { book: restore.finish().unwrap(), clock: self.clock, pages: self.pages.clone() };
-        assert!(restored.state() == self.state(), "a checkpoint must hold all of the collections");
+        assert!(
+            restored.encode_collections_state() == self.encode_collections_state(),
+            "a checkpoint must hold all of the collections"
+        );
         restored
     }
 
-    fn state(&self) -> Vec<u8> {
+    fn encode_collections_state(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         self.book.collections().register().feed(&mut |part| bytes.extend_from_slice(part));
         bytes

@@ -9,7 +9,9 @@ mod naive;
 use bank::{Bank, query};
 use fen_book::home::{SLOTS, Side, Slots};
 use fen_terms::Day;
-use naive::{ExpectedLoan, Snapshot, Sums, add, add_month, capture};
+use naive::{
+    ExpectedLoan, MonthEndLoans, ReportSums, add, add_expected_month_figures, capture_month_end_loans,
+};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,11 +35,11 @@ fn open_bank() -> Bank {
     for line in [product(1, Value::Null), product(2, late_fee), product(3, Value::Null), market] {
         assert_eq!(bank.run(&line), "created", "{line}");
     }
-    bank.close(day("2025-12-31"));
+    bank.close_days_through(day("2025-12-31"));
     bank
 }
 
-struct History {
+struct RandomLoanHistory {
     rng: u64,
     last_id: u64,
     today: Day,
@@ -48,8 +50,8 @@ struct History {
     applied: BTreeSet<String>,
 }
 
-impl History {
-    fn below(&mut self, bound: u64) -> u64 {
+impl RandomLoanHistory {
+    fn random_below(&mut self, bound: u64) -> u64 {
         self.rng = self.rng.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.rng >> 33) % bound
     }
@@ -69,9 +71,9 @@ impl History {
     }
 
     /// Lends to a new customer. The loan has the number of their account.
-    fn lend(&mut self) {
+    fn disburse_to_new_customer(&mut self) {
         let (loan, id) = (u64::try_from(self.known.len()).unwrap() + 1, self.new_id());
-        let (amount, is_takings) = (100_000 + self.below(900_000), loan % 6 == 0);
+        let (amount, is_takings) = (100_000 + self.random_below(900_000), loan % 6 == 0);
         let flags: &[&str] = if is_takings { &["debits_must_not_exceed_credits"] } else { &[] };
         self.send(&json!({"op": "create_accounts", "events": [{"id": loan, "ledger": 156, "code": 1, "flags": flags}]}));
         let line = if is_takings {
@@ -80,12 +82,12 @@ impl History {
                 "final_on": self.today.plus_days(200).unwrap().to_string()})
         } else {
             json!({"op": "disburse", "id": id, "loan_id": loan, "account_id": loan, "amount": amount,
-                "product_id": 1 + self.below(2), "annual_rate": "18", "periods": 2 + self.below(7)})
+                "product_id": 1 + self.random_below(2), "annual_rate": "18", "periods": 2 + self.random_below(7)})
         };
         assert!(self.send(&line), "{line}");
         if is_takings {
             // What the borrower keeps pays the first minimums.
-            let (id, spent) = (self.new_id(), amount / (1 + self.below(2)));
+            let (id, spent) = (self.new_id(), amount / (1 + self.random_below(2)));
             self.send(&json!({"op": "create_transfers", "events": [{"id": id, "debit_account_id": loan,
                 "credit_account_id": SPENDING_CONTRA_ACCOUNT, "amount": spent, "ledger": 156, "code": 1}]}));
         }
@@ -98,24 +100,25 @@ impl History {
         self.known.insert(loan.into(), known);
     }
 
-    fn assign(&mut self, loan: u64) {
-        let (officer, branch) = (format!("officer {}", self.below(3)), format!("branch {}", self.below(2)));
+    fn assign_officer_and_branch(&mut self, loan: u64) {
+        let (officer, branch) =
+            (format!("officer {}", self.random_below(3)), format!("branch {}", self.random_below(2)));
         self.send(&json!({"op": "assign_loan", "account_id": loan, "loan_id": loan, "officer": officer, "branch": branch}));
         let known = self.known.get_mut(&u128::from(loan)).unwrap();
         (known.officer, known.branch) = (officer, branch);
     }
 
     fn send_random_event(&mut self) {
-        let (loan, id) = (1 + self.below(u64::try_from(self.known.len()).unwrap()), self.new_id());
+        let (loan, id) = (1 + self.random_below(u64::try_from(self.known.len()).unwrap()), self.new_id());
         let book = &self.banks[0].book;
         let payoff = book.loans().view(loan.into(), book.accounts()).map_or(0, |view| view.payoff.get());
         let mut line = json!({"id": id, "loan_id": loan});
-        let (op, fields) = match self.below(40) {
-            0..=9 => return self.assign(loan),
+        let (op, fields) = match self.random_below(40) {
+            0..=9 => return self.assign_officer_and_branch(loan),
             10..=19 => ("repay", json!({"amount": "due"})),
-            20..=24 => ("repay", json!({"amount": 1 + self.below(150_000)})),
+            20..=24 => ("repay", json!({"amount": 1 + self.random_below(150_000)})),
             25..=27 => {
-                let backdated = self.today.plus_days(-i64::try_from(self.below(40)).unwrap()).unwrap();
+                let backdated = self.today.plus_days(-i64::try_from(self.random_below(40)).unwrap()).unwrap();
                 ("repay", json!({"amount": 20_000, "effective_on": backdated.to_string()}))
             }
             28..=30 => ("prepay", json!({"amount": payoff.to_string()})),
@@ -145,9 +148,9 @@ impl History {
         }
     }
 
-    fn close(&mut self, through: Day) {
+    fn close_days_through(&mut self, through: Day) {
         for bank in &mut self.banks {
-            bank.close(through);
+            bank.close_days_through(through);
         }
         self.today = through.plus_days(1).unwrap();
     }
@@ -158,7 +161,7 @@ impl History {
             if slot % 2 == 0 { staying.add(slot) } else { moving.add(slot) }
         }
         for (side, served) in [(Side::Parent, staying), (Side::Child, moving)] {
-            let mut half = self.banks[0].restarted();
+            let mut half = self.banks[0].restore_from_checkpoint();
             half.book.split_loans(&moving, side);
             half.book.serve(&served, &served);
             self.banks.push(half);
@@ -166,14 +169,14 @@ impl History {
     }
 
     /// Returns the ways to query the bank: as one book and, after the split, as two shards.
-    fn layouts(&self) -> impl Iterator<Item = &[Bank]> {
+    fn shard_layouts(&self) -> impl Iterator<Item = &[Bank]> {
         [&self.banks[..1], &self.banks[1..]].into_iter().filter(|shards| !shards.is_empty())
     }
 }
 
-/// Returns the figures of all three reports, with the keys of [`add_month`].
-fn reported_sums(shards: &[Bank], by: &str) -> Sums {
-    let mut sums = Sums::new();
+/// Returns the figures of all three reports, with the keys of [`add_expected_month_figures`].
+fn reported_sums(shards: &[Bank], by: &str) -> ReportSums {
+    let mut sums = ReportSums::new();
     let reports = [
         (
             "quality",
@@ -197,7 +200,7 @@ fn reported_sums(shards: &[Bank], by: &str) -> Sums {
     sums
 }
 
-fn assert_same(actual: &Sums, expected: &Sums, context: &str) {
+fn assert_sums_equal(actual: &ReportSums, expected: &ReportSums, context: &str) {
     let keys: BTreeSet<&String> = actual.keys().chain(expected.keys()).collect();
     let differences = keys.into_iter().map(|key| (key, actual.get(key), expected.get(key)));
     let differences: Vec<_> =
@@ -206,7 +209,7 @@ fn assert_same(actual: &Sums, expected: &Sums, context: &str) {
 }
 
 /// Pages through a work list, and compares it with the loans that the views show as overdue.
-fn assert_work_list(shards: &[Bank], loans: &Snapshot, (sort, branch): (&str, Option<&str>)) {
+fn assert_work_list(shards: &[Bank], loans: &MonthEndLoans, (sort, branch): (&str, Option<&str>)) {
     let overdue = loans.iter().filter(|(_, loan)| loan.is_open() && loan.days > 0);
     let mut expected: Vec<_> =
         overdue.filter(|(_, loan)| branch.is_none_or(|name| loan.branch == name)).collect();
@@ -233,8 +236,8 @@ fn assert_work_list(shards: &[Bank], loans: &Snapshot, (sort, branch): (&str, Op
     }
 }
 
-fn run_history(seed: u64) -> BTreeSet<String> {
-    let mut history = History {
+fn check_random_history(seed: u64) -> BTreeSet<String> {
+    let mut history = RandomLoanHistory {
         rng: seed,
         last_id: 1_000,
         today: day("2026-01-01"),
@@ -243,27 +246,29 @@ fn run_history(seed: u64) -> BTreeSet<String> {
         repayments: Vec::new(),
         applied: BTreeSet::new(),
     };
-    let mut expected: BTreeMap<&str, Sums> =
-        ["total", "product", "officer", "branch"].map(|by| (by, Sums::new())).into();
-    let mut previous = Snapshot::new();
+    let mut expected: BTreeMap<&str, ReportSums> =
+        ["total", "product", "officer", "branch"].map(|by| (by, ReportSums::new())).into();
+    let mut previous = MonthEndLoans::new();
     for month in 0..10 {
         let first = history.today;
         let last = first.plus_months(1).unwrap().plus_days(-1).unwrap();
         for _ in 0..3 {
-            history.lend();
+            history.disburse_to_new_customer();
             for _ in 0..3 + month {
                 history.send_random_event();
             }
-            let days = i64::try_from(history.below(9)).unwrap();
-            history.close(history.today.plus_days(days).unwrap());
+            let days = i64::try_from(history.random_below(9)).unwrap();
+            history.close_days_through(history.today.plus_days(days).unwrap());
         }
-        let (now, yesterday) =
-            (capture(&history.banks[0].book, &history.known), history.today.plus_days(-1).unwrap());
+        let (now, yesterday) = (
+            capture_month_end_loans(&history.banks[0].book, &history.known),
+            history.today.plus_days(-1).unwrap(),
+        );
         let by = ["total", "product", "officer", "branch"][usize::try_from(month % 4).unwrap()];
         let mut to_date = expected[by].clone();
-        add_month(&mut to_date, by, (&previous, &now), ("now", (first, yesterday)));
-        for shards in history.layouts() {
-            assert_same(
+        add_expected_month_figures(&mut to_date, by, (&previous, &now), ("now", (first, yesterday)));
+        for shards in history.shard_layouts() {
+            assert_sums_equal(
                 &reported_sums(shards, by),
                 &to_date,
                 &format!("seed {seed}, {first}, {} shards", shards.len()),
@@ -274,22 +279,22 @@ fn run_history(seed: u64) -> BTreeSet<String> {
                 if month % 2 == 0 { ("days", None) } else { ("amount", Some("branch 0")) },
             );
         }
-        history.close(last);
-        let current = capture(&history.banks[0].book, &history.known);
+        history.close_days_through(last);
+        let current = capture_month_end_loans(&history.banks[0].book, &history.known);
         for (by, sums) in &mut expected {
-            add_month(sums, by, (&previous, &current), (&last.to_string(), (first, last)));
+            add_expected_month_figures(sums, by, (&previous, &current), (&last.to_string(), (first, last)));
         }
         previous = current;
-        history.banks[0] = history.banks[0].restarted();
+        history.banks[0] = history.banks[0].restore_from_checkpoint();
         if month == 4 {
             history.split();
         }
     }
     for (by, sums) in &expected {
-        for shards in history.layouts() {
+        for shards in history.shard_layouts() {
             let mut closed = reported_sums(shards, by);
             closed.retain(|key, _| !key.contains(" now "));
-            assert_same(&closed, sums, &format!("seed {seed}, by {by}, {} shards", shards.len()));
+            assert_sums_equal(&closed, sums, &format!("seed {seed}, by {by}, {} shards", shards.len()));
         }
     }
     assert!(expected["total"].keys().any(|key| key.ends_with("par_90")), "seed {seed} has no old arrears");
@@ -299,7 +304,7 @@ fn run_history(seed: u64) -> BTreeSet<String> {
 #[test]
 fn reports_match_a_naive_calculation() {
     let seeds = std::env::var("FEN_REPORT_SEEDS").map_or(2, |count| count.parse().unwrap());
-    let applied: BTreeSet<String> = (1..=seeds).flat_map(run_history).collect();
+    let applied: BTreeSet<String> = (1..=seeds).flat_map(check_random_history).collect();
     for op in ["repay", "prepay", "reverse", "reschedule", "write_off", "sell", "assign_loan"] {
         assert!(applied.contains(op), "no history applied {op}");
     }
@@ -307,7 +312,7 @@ fn reports_match_a_naive_calculation() {
 
 /// Ninety month-ends of 200 loans exceed one chunk of day-end, so it pauses in the middle of a month-end.
 #[test]
-fn events_between_chunks_do_not_change_a_month_end() {
+fn events_during_a_paused_day_end_do_not_change_the_month_end_report() {
     let mut bank = open_bank();
     bank.run(&json!({"op": "create_accounts", "events": [{"id": 1, "ledger": 156, "code": 1}]}));
     let disburse = |loan: u32| {
@@ -321,7 +326,7 @@ fn events_between_chunks_do_not_change_a_month_end() {
         }
     }
     let through = day("2033-06-30");
-    let paused = bank.close_chunk(through);
+    let paused = bank.run_day_end_chunk(through);
     assert!(!paused.is_done);
     let month_end = Day::from_number(paused.business_date.get() - 1).unwrap();
     let request = json!({"op": "get_portfolio_quality", "as_of": month_end.to_string(), "by": "officer"});
@@ -338,9 +343,9 @@ fn events_between_chunks_do_not_change_a_month_end() {
     ] {
         assert_eq!(bank.run(&line), "created", "{line}");
     }
-    let mut bank = bank.restarted();
+    let mut bank = bank.restore_from_checkpoint();
     assert_eq!(rows(&bank), at_pause);
-    bank.close(through);
+    bank.close_days_through(through);
     assert_eq!(rows(&bank), at_pause);
     let next = month_end.plus_days(1).unwrap().plus_months(1).unwrap().plus_days(-1).unwrap();
     let next = query(&[bank], &json!({"op": "get_portfolio_quality", "as_of": next.to_string()}));

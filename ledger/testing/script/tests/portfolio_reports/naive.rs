@@ -8,9 +8,9 @@ use fen_terms::Day;
 use std::collections::BTreeMap;
 
 /// Sums by a textual key. A key whose sum is zero is absent.
-pub(super) type Sums = BTreeMap<String, i128>;
+pub(super) type ReportSums = BTreeMap<String, i128>;
 
-pub(super) fn add(sums: &mut Sums, key: String, amount: i128) {
+pub(super) fn add(sums: &mut ReportSums, key: String, amount: i128) {
     let sum = sums.get(&key).copied().unwrap_or(0) + amount;
     if sum == 0 {
         sums.remove(&key);
@@ -55,20 +55,20 @@ impl MonthEndLoan {
         }
     }
 
-    fn at_risk(&self, days: u32) -> i128 {
+    fn principal_at_risk(&self, days: u32) -> i128 {
         if self.days > days { self.principal } else { 0 }
     }
 }
 
-fn bucket(days: u32) -> &'static str {
+fn days_past_due_bucket(days: u32) -> &'static str {
     let limits = [(0, "current"), (30, "1-30"), (60, "31-60"), (90, "61-90"), (180, "91-180")];
     limits.into_iter().find(|(last, _)| days <= *last).map_or("over 180", |(_, name)| name)
 }
 
-fn of_view(view: &LoanView, first_drawn_on: Day, sold_on: Option<Day>) -> MonthEndLoan {
+fn month_end_from_loan_view(view: &LoanView, first_drawn_on: Day, sold_on: Option<Day>) -> MonthEndLoan {
     let state = match view.state {
         _ if view.given_up.is_some() => "written_off",
-        LoanState::Active => bucket(view.standing.days_past_due),
+        LoanState::Active => days_past_due_bucket(view.standing.days_past_due),
         LoanState::Sold => "sold",
         LoanState::Closed | LoanState::Overpaid => "repaid",
         LoanState::Approved | LoanState::Cancelled | LoanState::WrittenOff | LoanState::ChargedOff => {
@@ -96,10 +96,10 @@ fn of_view(view: &LoanView, first_drawn_on: Day, sold_on: Option<Day>) -> MonthE
     }
 }
 
-fn of_takings(loan: &TakingsLoanSummary) -> MonthEndLoan {
+fn month_end_from_takings_loan(loan: &TakingsLoanSummary) -> MonthEndLoan {
     MonthEndLoan {
         product: loan.product_id,
-        state: if loan.owed.is_zero() { "repaid" } else { bucket(loan.days_past_due) },
+        state: if loan.owed.is_zero() { "repaid" } else { days_past_due_bucket(loan.days_past_due) },
         days: loan.days_past_due,
         principal: loan.principal.get(),
         overdue: loan.overdue.get(),
@@ -119,19 +119,19 @@ pub(super) struct ExpectedLoan {
     pub(super) branch: String,
 }
 
-pub(super) type Snapshot = BTreeMap<u128, MonthEndLoan>;
+pub(super) type MonthEndLoans = BTreeMap<u128, MonthEndLoan>;
 
-pub(super) fn capture(book: &Book, known: &BTreeMap<u128, ExpectedLoan>) -> Snapshot {
+pub(super) fn capture_month_end_loans(book: &Book, known: &BTreeMap<u128, ExpectedLoan>) -> MonthEndLoans {
     let takings: BTreeMap<u128, TakingsLoanSummary> =
         book.takings_loans().map(|loan| (loan.id, loan)).collect();
-    let capture = |(id, known): (&u128, &ExpectedLoan)| {
+    let capture_month_end_loans = |(id, known): (&u128, &ExpectedLoan)| {
         let loan = match book.loans().view(*id, book.accounts()) {
-            Some(view) => of_view(&view, known.drawn_on, known.sold_on),
-            None => of_takings(&takings[id]),
+            Some(view) => month_end_from_loan_view(&view, known.drawn_on, known.sold_on),
+            None => month_end_from_takings_loan(&takings[id]),
         };
         (*id, MonthEndLoan { officer: known.officer.clone(), branch: known.branch.clone(), ..loan })
     };
-    known.iter().map(capture).collect()
+    known.iter().map(capture_month_end_loans).collect()
 }
 
 /// Returns the amount that fell due from `first` to `last`.
@@ -149,10 +149,10 @@ fn due(before: &MonthEndLoan, now: &MonthEndLoan, (first, last): (Day, Day)) -> 
 }
 
 /// Adds the figures of all three reports for one month. `label` names the month.
-pub(super) fn add_month(
-    sums: &mut Sums,
+pub(super) fn add_expected_month_figures(
+    sums: &mut ReportSums,
     by: &str,
-    (previous, current): (&Snapshot, &Snapshot),
+    (previous, current): (&MonthEndLoans, &MonthEndLoans),
     (label, days): (&str, (Day, Day)),
 ) {
     for (id, now) in current {
@@ -162,8 +162,8 @@ pub(super) fn add_month(
         let quality = [
             ("loans", i128::from(now.is_open())),
             ("principal", now.principal),
-            ("par_30", now.at_risk(30)),
-            ("par_90", now.at_risk(90)),
+            ("par_30", now.principal_at_risk(30)),
+            ("par_90", now.principal_at_risk(90)),
             ("restructured", if now.is_restructured { now.principal } else { 0 }),
             ("due", due(&before, now, days)),
             ("collected", if had_left { 0 } else { now.paid - before.paid }),
@@ -182,8 +182,8 @@ pub(super) fn add_month(
             ("loans", 1),
             ("disbursed", now.drawn),
             ("principal", now.principal),
-            ("par_30", now.at_risk(30)),
-            ("par_90", now.at_risk(90)),
+            ("par_30", now.principal_at_risk(30)),
+            ("par_90", now.principal_at_risk(90)),
             ("written_off", now.lost),
         ];
         for (name, amount) in vintage.into_iter().filter(|_| label != "now") {

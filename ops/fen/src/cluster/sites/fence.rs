@@ -13,9 +13,9 @@ use serde_json::json;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// How long a standby may take to reach a point in time.
-const STANDBY_TIMEOUT: Duration = Duration::from_mins(1);
+const STANDBY_CATCH_UP_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long the site may take to confirm the fence, and then to record that in its archive.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(20);
+const FENCE_CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Fence a site because another one takes its place: it stops serving, permanently.
 #[derive(Args, Debug)]
@@ -97,7 +97,7 @@ pub(crate) fn run(arguments: &FenceSiteArguments, json: bool) -> Result<Exit, Fa
             let (site, term) = takeover.map_or(("", 0), |takeover| (&takeover.site, takeover.term));
             client.fence(cluster, site, term).await.map_err(client_failure)?;
         }
-        await_shards(&client).await?;
+        await_shard_fence_confirmations(&client).await?;
         if let Some((successor, takeover)) = successor.zip(takeover).filter(|_| arguments.lost) {
             return lost::list_lost_records(&client, &successor.client, &takeover.feed, json).await;
         }
@@ -111,7 +111,7 @@ pub(crate) fn run(arguments: &FenceSiteArguments, json: bool) -> Result<Exit, Fa
 }
 
 /// Waits until every shard has confirmed the fence.
-async fn await_shards(client: &Client) -> Result<(), Failure> {
+async fn await_shard_fence_confirmations(client: &Client) -> Result<(), Failure> {
     let confirmed = await_fence(client, |fence| fence.is_confirmed || fence.stopped_at > 0).await?;
     confirmed.map(drop).ok_or_else(|| {
         Failure::unreachable("the fence is recorded, but not every shard has confirmed it")
@@ -121,7 +121,7 @@ async fn await_shards(client: &Client) -> Result<(), Failure> {
 
 /// Waits until the fence is in effect. Returns the site's last log time, if it can record that in its archive.
 pub(super) async fn confirm_fence(client: &Client) -> Result<Option<u64>, Failure> {
-    await_shards(client).await?;
+    await_shard_fence_confirmations(client).await?;
     Ok(await_fence(client, |fence| fence.stopped_at > 0).await?.map(|fence| fence.stopped_at))
 }
 
@@ -159,7 +159,7 @@ pub(super) async fn check_switchover(
     // Nodes of release 0.3.0 do not report their log time.
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos());
     let now = if before.log_time > 0 { before.log_time } else { u64::try_from(now).unwrap_or(u64::MAX) };
-    await_standby(client, successor, now).await?.map_err(|error| rejected(&error.to_string()))?;
+    await_standby_catch_up(client, successor, now).await?.map_err(|error| rejected(&error.to_string()))?;
     let after = client.status().await.map_err(client_failure)?;
     if after.split.is_some() || after.shards_last != before.shards_last {
         return Err(rejected("a shard is being added: repeat the command when the split is complete"));
@@ -178,7 +178,9 @@ pub(super) async fn await_handover(
             .with_help("restore the path from the log archive to the standby, then repeat the command with --successor")
     };
     let stopped_at = stopped_at.ok_or_else(|| incomplete("the site cannot write to its log archive"))?;
-    await_standby(client, successor, stopped_at).await?.map_err(|error| incomplete(&error.to_string()))
+    await_standby_catch_up(client, successor, stopped_at)
+        .await?
+        .map_err(|error| incomplete(&error.to_string()))
 }
 
 /// The reason why no standby has reached a point in time.
@@ -193,12 +195,12 @@ enum StandbyError {
 }
 
 /// Waits until a standby has applied everything up to `log_time`. Returns its name, or the reason why none has.
-async fn await_standby(
+async fn await_standby_catch_up(
     client: &Client,
     successor: Option<&SuccessorSite>,
     log_time: u64,
 ) -> Result<Result<String, StandbyError>, Failure> {
-    let (deadline, mut debounce) = (Instant::now() + STANDBY_TIMEOUT, ProblemDebouncer::default());
+    let (deadline, mut debounce) = (Instant::now() + STANDBY_CATCH_UP_TIMEOUT, ProblemDebouncer::default());
     loop {
         let standbys = match successor {
             Some(successor) => {
@@ -217,7 +219,7 @@ async fn await_standby(
         if let Some(standby) = working.iter().find(|standby| standby.reached >= log_time) {
             return Ok(Ok(standby.site.clone()));
         }
-        if debounce.update_and_check_persistent(working.is_empty()) || Instant::now() > deadline {
+        if debounce.has_problem_persisted(working.is_empty()) || Instant::now() > deadline {
             return Ok(Err(match (working.first(), blocked.first()) {
                 (Some(standby), _) => {
                     StandbyError::Behind { site: standby.site.clone(), behind_ms: standby.behind_ms }
@@ -237,7 +239,7 @@ async fn await_fence(
     client: &Client,
     is_done: impl Fn(&wire::FenceStatus) -> bool,
 ) -> Result<Option<wire::FenceStatus>, Failure> {
-    let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
+    let deadline = Instant::now() + FENCE_CONFIRMATION_TIMEOUT;
     loop {
         let fence = client.status().await.map_err(client_failure)?.fence.filter(&is_done);
         if fence.is_some() || Instant::now() > deadline {

@@ -15,11 +15,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// The codes of the transfers that the ledger posts for loans, deposits, receivables and day-end.
-const LEDGER_CODES: Range<u16> = 9_100..9_500;
+const AUTOMATIC_POSTING_CODES: Range<u16> = 9_100..9_500;
 
 /// The kind of a lost record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum LossKind {
+enum LostRecordKind {
     /// A transfer that posted at once.
     Payment,
     /// A pending transfer that is still open or was posted.
@@ -34,11 +34,11 @@ enum LossKind {
     Incomplete,
 }
 
-impl LossKind {
+impl LostRecordKind {
     fn from_transfer(record: &Transfer) -> Self {
         if is_clearing(record.credit_account_id) {
             Self::Incomplete
-        } else if LEDGER_CODES.contains(&record.code.get()) {
+        } else if AUTOMATIC_POSTING_CODES.contains(&record.code.get()) {
             Self::LedgerPosting
         } else if record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
             Self::Void
@@ -67,7 +67,7 @@ impl LossKind {
 #[derive(Default)]
 struct LostRecords {
     /// In the order of their timestamps.
-    transfers: Vec<(LossKind, Transfer)>,
+    transfers: Vec<(LostRecordKind, Transfer)>,
     /// Lost reservations that were also voided or expired, so that nothing is left of them.
     cancelled: Vec<TransferId>,
     accounts: Vec<AccountId>,
@@ -83,7 +83,7 @@ pub(super) async fn list_lost_records(
 ) -> Result<Exit, Failure> {
     let lost = LostRecords::fetch(client, successor, feed).await?;
     print_stdout(&if json { format!("{}\n", lost.to_json()) } else { lost.to_text() })?;
-    let needs_action = lost.transfers.iter().any(|(kind, _)| *kind != LossKind::Incomplete)
+    let needs_action = lost.transfers.iter().any(|(kind, _)| *kind != LostRecordKind::Incomplete)
         || !lost.accounts.is_empty()
         || lost.other_commands > 0;
     Ok(if needs_action { Exit::Rejected } else { Exit::Done })
@@ -128,7 +128,7 @@ impl LostRecords {
         mut missing: BTreeMap<TransferId, Transfer>,
         expired: BTreeSet<TransferId>,
     ) {
-        let expired = undo_split_steps(&mut missing, expired);
+        let expired = omit_shard_split_transfers(&mut missing, expired);
         let is_void = |record: &&Transfer| record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
         let voided = missing.values().filter(is_void).map(|void| void.pending_id);
         let cancelled: BTreeSet<TransferId> =
@@ -138,7 +138,7 @@ impl LostRecords {
         self.transfers = missing
             .into_values()
             .filter(remains)
-            .map(|record| (LossKind::from_transfer(&record), record))
+            .map(|record| (LostRecordKind::from_transfer(&record), record))
             .collect();
         self.transfers.sort_by_key(|(_, record)| record.timestamp);
         self.cancelled = cancelled.into_iter().collect();
@@ -146,23 +146,23 @@ impl LostRecords {
 
     fn transfers_of_kinds<'a>(
         &'a self,
-        kinds: &'a [LossKind],
-    ) -> impl Iterator<Item = &'a (LossKind, Transfer)> {
+        kinds: &'a [LostRecordKind],
+    ) -> impl Iterator<Item = &'a (LostRecordKind, Transfer)> {
         self.transfers.iter().filter(|(kind, _)| kinds.contains(kind))
     }
 
     fn to_json(&self) -> Value {
-        let list = |kinds: &[LossKind]| {
+        let list = |kinds: &[LostRecordKind]| {
             self.transfers_of_kinds(kinds)
                 .map(|(kind, record)| record_json(*kind, record))
                 .collect::<Vec<_>>()
         };
         json!({
-            "payments": list(&[LossKind::Payment, LossKind::Post]),
-            "reservations": list(&[LossKind::Reservation]),
-            "voids": list(&[LossKind::Void]),
-            "ledger_postings": list(&[LossKind::LedgerPosting]),
-            "incomplete": list(&[LossKind::Incomplete]),
+            "payments": list(&[LostRecordKind::Payment, LostRecordKind::Post]),
+            "reservations": list(&[LostRecordKind::Reservation]),
+            "voids": list(&[LostRecordKind::Void]),
+            "ledger_postings": list(&[LostRecordKind::LedgerPosting]),
+            "incomplete": list(&[LostRecordKind::Incomplete]),
             "cancelled_reservations": self.cancelled.iter().map(|id| id.get().to_string()).collect::<Vec<_>>(),
             "accounts": self.accounts.iter().map(|id| id.get().to_string()).collect::<Vec<_>>(),
             "other_commands": self.other_commands,
@@ -173,8 +173,8 @@ impl LostRecords {
         let mut lines: Vec<String> =
             self.accounts.iter().map(|account| format!("account {account} was opened")).collect();
         lines.extend(self.transfers.iter().map(|(kind, record)| record_text(*kind, record)));
-        let total = |kinds: &[LossKind]| self.transfers_of_kinds(kinds).count() as u64;
-        let payments = total(&[LossKind::Payment, LossKind::Post]);
+        let total = |kinds: &[LostRecordKind]| self.transfers_of_kinds(kinds).count() as u64;
+        let payments = total(&[LostRecordKind::Payment, LostRecordKind::Post]);
         let advice = if payments > 0 { ": resubmit in this order, with the same ids and flags" } else { "" };
         lines.push(format!(
             "{} {} lost with this site{advice}",
@@ -183,15 +183,15 @@ impl LostRecords {
         ));
         let summaries = [
             (
-                total(&[LossKind::Reservation, LossKind::Void]),
+                total(&[LostRecordKind::Reservation, LostRecordKind::Void]),
                 "reservations and voids, to resubmit with their flags and never as payments",
             ),
             (
-                total(&[LossKind::LedgerPosting]),
+                total(&[LostRecordKind::LedgerPosting]),
                 "ledger postings, which return when you repeat their loan, deposit or day-end command",
             ),
             (
-                total(&[LossKind::Incomplete]),
+                total(&[LostRecordKind::Incomplete]),
                 "incomplete cross-shard transfers, which never succeeded and need no action",
             ),
             (self.cancelled.len() as u64, "reservations that were voided or expired, and need no action"),
@@ -217,7 +217,7 @@ fn accounts_to_reopen(
 
 /// A shard split voids a reservation between customers that it separates, and holds the amount again under a derived id. Removes both
 /// steps, and makes what ended such a hold refer to the client's reservation. Returns `expired` with the same correction.
-fn undo_split_steps(
+fn omit_shard_split_transfers(
     missing: &mut BTreeMap<TransferId, Transfer>,
     expired: BTreeSet<TransferId>,
 ) -> Vec<TransferId> {
@@ -241,7 +241,7 @@ fn flag_names(record: &Transfer) -> Vec<&'static str> {
         .collect()
 }
 
-fn record_json(kind: LossKind, record: &Transfer) -> Value {
+fn record_json(kind: LostRecordKind, record: &Transfer) -> Value {
     json!({
         "id": record.id.get().to_string(),
         "kind": kind.name(),
@@ -260,14 +260,16 @@ fn record_json(kind: LossKind, record: &Transfer) -> Value {
     })
 }
 
-fn record_text(kind: LossKind, record: &Transfer) -> String {
+fn record_text(kind: LostRecordKind, record: &Transfer) -> String {
     let what = match kind {
-        LossKind::Payment => "payment".to_owned(),
-        LossKind::Reservation => "reservation".to_owned(),
-        LossKind::Post => format!("post of reservation {}", record.pending_id),
-        LossKind::Void => format!("void of reservation {}", record.pending_id),
-        LossKind::LedgerPosting => format!("ledger posting with code {}, do not resubmit", record.code.get()),
-        LossKind::Incomplete => "incomplete, do not resubmit".to_owned(),
+        LostRecordKind::Payment => "payment".to_owned(),
+        LostRecordKind::Reservation => "reservation".to_owned(),
+        LostRecordKind::Post => format!("post of reservation {}", record.pending_id),
+        LostRecordKind::Void => format!("void of reservation {}", record.pending_id),
+        LostRecordKind::LedgerPosting => {
+            format!("ledger posting with code {}, do not resubmit", record.code.get())
+        }
+        LostRecordKind::Incomplete => "incomplete, do not resubmit".to_owned(),
     };
     let (ledger, flags) = (record.ledger.get(), flag_names(record));
     let flags = if flags.is_empty() { String::new() } else { format!("  [{}]", flags.join(", ")) };
@@ -305,7 +307,7 @@ mod tests {
     fn classify_in_commit_order(
         records: &[Transfer],
         expired: &[u128],
-    ) -> (Vec<(LossKind, u128)>, LostRecords) {
+    ) -> (Vec<(LostRecordKind, u128)>, LostRecords) {
         let stamped = (1..)
             .zip(records)
             .map(|(time, record)| (record.id, Transfer { timestamp: Timestamp::new(time), ..*record }));
@@ -333,12 +335,12 @@ mod tests {
         ];
         let (kinds, lost) = classify_in_commit_order(&records, &[3, 78]);
         let expected = [
-            (LossKind::Reservation, 9),
-            (LossKind::Post, 4),
-            (LossKind::Void, 5),
-            (LossKind::Payment, 6),
-            (LossKind::LedgerPosting, 7),
-            (LossKind::Incomplete, 8),
+            (LostRecordKind::Reservation, 9),
+            (LostRecordKind::Post, 4),
+            (LostRecordKind::Void, 5),
+            (LostRecordKind::Payment, 6),
+            (LostRecordKind::LedgerPosting, 7),
+            (LostRecordKind::Incomplete, 8),
         ];
         assert_eq!(kinds, expected);
         let json = lost.to_json();
@@ -366,7 +368,7 @@ mod tests {
             sample_transfer(2, POST, step(Step::Hold)),
         ];
         let (kinds, lost) = classify_in_commit_order(&records, &[]);
-        assert_eq!(kinds, [(LossKind::Reservation, 1), (LossKind::Post, 2)]);
+        assert_eq!(kinds, [(LostRecordKind::Reservation, 1), (LostRecordKind::Post, 2)]);
         assert_eq!(lost.transfers[1].1.pending_id, TransferId::new(1));
     }
 }

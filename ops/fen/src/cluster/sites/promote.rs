@@ -116,7 +116,7 @@ async fn check_no_data_loss(reach: &ClusterArgs, client: &Client) -> Result<(), 
     loop {
         let standby = status_from_leader(reach, client).await?.standby;
         let Some(standby) = standby.filter(|standby| !standby.data_loss.is_empty()) else { return Ok(()) };
-        if debounce.update_and_check_persistent(true) {
+        if debounce.has_problem_persisted(true) {
             return Err(Failure::rejected(format!(
                 "nothing was changed, because {}",
                 describe_loss(&standby)
@@ -138,7 +138,7 @@ pub(super) async fn await_takeover(
             return Ok(takeover);
         }
         let standby = status.standby.unwrap_or_default();
-        if debounce.update_and_check_persistent(!standby.data_loss.is_empty()) {
+        if debounce.has_problem_persisted(!standby.data_loss.is_empty()) {
             return Err(Failure::rejected(format!(
                 "the promotion is pending, and completes automatically once the cause is resolved: {}",
                 describe_loss(&standby)

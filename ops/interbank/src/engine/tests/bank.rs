@@ -6,7 +6,7 @@ use crate::error::InterbankError;
 use crate::ids::{self, PaymentId};
 use crate::iso::{self, IsoMessageBody};
 use crate::ledger::SchemeLedger;
-use crate::ledger_client::{LedgerCall, LedgerClient};
+use crate::ledger_client::{LedgerCallFuture, LedgerClient};
 use crate::payment::{PaymentParty, PaymentRecord, now_ms, saturating_to_i128, timestamp_from_ms};
 use crate::store::PaymentStore;
 use fen_api::ClientError;
@@ -52,7 +52,7 @@ struct FailingLedger {
 }
 
 impl FailingLedger {
-    fn write<'a, T: Send + 'a>(&self, apply: impl FnOnce() -> T) -> LedgerCall<'a, T> {
+    fn write<'a, T: Send + 'a>(&self, apply: impl FnOnce() -> T) -> LedgerCallFuture<'a, T> {
         let is_first_attempt = self.writes.fetch_add(1, Ordering::Relaxed).is_multiple_of(2);
         let failure = self.failure.filter(|_| is_first_attempt);
         let result =
@@ -65,32 +65,32 @@ impl LedgerClient for FailingLedger {
     fn create_accounts<'a>(
         &'a self,
         accounts: &'a [Account],
-    ) -> LedgerCall<'a, Vec<Outcome<CreateAccountStatus>>> {
+    ) -> LedgerCallFuture<'a, Vec<Outcome<CreateAccountStatus>>> {
         Box::pin(async { Ok(self.ledger.create_accounts(accounts).unwrap()) })
     }
 
     fn create_transfers<'a>(
         &'a self,
         transfers: &'a [Transfer],
-    ) -> LedgerCall<'a, Vec<Outcome<CreateTransferStatus>>> {
+    ) -> LedgerCallFuture<'a, Vec<Outcome<CreateTransferStatus>>> {
         self.write(|| self.ledger.create_transfers(transfers).unwrap())
     }
 
-    fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCall<'a, Vec<Option<Account>>> {
+    fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCallFuture<'a, Vec<Option<Account>>> {
         Box::pin(async { Ok(self.ledger.accounts(ids.to_vec()).unwrap()) })
     }
 
-    fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCall<'a, Vec<Option<Transfer>>> {
+    fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCallFuture<'a, Vec<Option<Transfer>>> {
         Box::pin(async { Ok(self.ledger.transfers(ids.to_vec()).unwrap()) })
     }
 
-    fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCall<'a, Vec<Option<String>>> {
+    fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCallFuture<'a, Vec<Option<String>>> {
         let loan =
             |id: &LoanId| self.ledger.loan(*id).unwrap().map(|loan| serde_json::to_string(&loan).unwrap());
         Box::pin(std::future::ready(Ok(ids.iter().map(loan).collect())))
     }
 
-    fn execute<'a>(&'a self, command: &'a str) -> LedgerCall<'a, String> {
+    fn execute<'a>(&'a self, command: &'a str) -> LedgerCallFuture<'a, String> {
         self.write(|| self.ledger.execute_line(command).unwrap())
     }
 }

@@ -70,7 +70,7 @@ fn spending_rule_remainder_is_paid_across_shards() {
         let before = fixture.observe_state();
         fixture.run_day_end_through("2026-01-22");
         let home = fixture.bank.home_shard_index(fixture.anna);
-        let remainders = fixture.bank.shards[home].shard().book().remainder_payments(10);
+        let remainders = fixture.bank.shards[home].shard().book().spending_rule_remainder_payments(10);
         assert_eq!(remainders.len(), 1);
         for _twice in 0..2 {
             let sent = steps::mark_cross_shard(
@@ -81,7 +81,7 @@ fn spending_rule_remainder_is_paid_across_shards() {
             fixture.bank.run_cross_shard_steps();
             let after = fixture.observe_state();
             assert_eq!((after.anna, after.shop), (0, before.shop + before.anna));
-            assert_eq!(fixture.bank.shards[home].shard().book().remainder_payments(10), []);
+            assert_eq!(fixture.bank.shards[home].shard().book().spending_rule_remainder_payments(10), []);
         }
         fixture.assert_consistent("remainder of a spending rule");
     }
@@ -235,7 +235,7 @@ fn chain_is_equivalent_to_sequential_execution() {
 
 /// Opening balances count together towards a customer's balance limit, including within a chain.
 #[test]
-fn linked_openings_count_together() {
+fn linked_opening_balances_are_summed_for_the_balance_limit() {
     for (balance_max, succeeds) in [("100199", false), ("100200", true)] {
         let mut fixture = OperationFixture::new(ShardTopology::OneBook, false);
         fixture.set_customer_record(&format!(r#","balance_max":"{balance_max}""#));

@@ -4,7 +4,7 @@
 //! shards' records are unchanged; the recovered shard has the real records up to the reported time; and the verifier finds
 //! both sides of every cross-shard transfer.
 
-use super::{ShardRecords, check_prefix, export_disk, read_live_records};
+use super::{ShardRecords, check_recovered_is_prefix, export_disk, read_live_records};
 use crate::clients::BANK_ACCOUNT;
 use crate::sites::{CLOCK_TOLERANCE_MS, TwoSiteRun, import_directory};
 use fen_api::wire;
@@ -20,7 +20,7 @@ use tokio::task::JoinHandle;
 use tonic::Request;
 
 /// The margin between the timestamps of records and log time.
-const SECOND_NS: u64 = 1_000_000_000;
+const LOG_TIME_MARGIN_NS: u64 = 1_000_000_000;
 
 fn host_index_of_node(node: u64) -> usize {
     usize::try_from(node - 1).unwrap_or(0)
@@ -36,7 +36,7 @@ impl TwoSiteRun {
         .await?;
         let mut nodes = Vec::new();
         for _replica in 0..3 {
-            self.settle_topology().await?;
+            self.wait_for_topology_changes().await?;
             let node = self.start_new_node().await;
             self.retry_until_accepted(0, async |gateway| {
                 Cluster::add_node(gateway, Request::new(node.clone())).await.map(drop)
@@ -57,12 +57,12 @@ impl TwoSiteRun {
             self.supervise_for(Duration::from_secs(1)).await;
             nodes.push(node.id);
         }
-        self.settle_topology().await?;
+        self.wait_for_topology_changes().await?;
         Ok(nodes)
     }
 
     /// Runs the recovery on a copy of a stopped node's disk, and gives the node the result.
-    fn recover_on_node(
+    fn recover_shard_on_node(
         &mut self,
         directory: &Path,
         node: u64,
@@ -100,7 +100,7 @@ impl TwoSiteRun {
     ) -> Result<(), String> {
         self.end_network_and_link_faults();
         self.supervise_for(Duration::from_secs(6)).await;
-        self.settle_topology().await?;
+        self.wait_for_topology_changes().await?;
         let shards = self.cluster_directory_views(0).next().ok_or("no node is running")?.shards.clone();
         let group = shards[self.rng.random_index(shards.len())].group;
         let nodes = self.isolate_shard(group).await?;
@@ -108,7 +108,7 @@ impl TwoSiteRun {
         let lag = self.rng.random_duration(0, 3_000);
         self.supervise_for(lag).await;
         if self.rng.chance(500_000) {
-            self.spend_a_deposit(group).await?;
+            self.deposit_then_pay_other_shard(group).await?;
         }
         let real = read_live_records(&self.sites[0]).await;
         let lost = &nodes[..2 + self.rng.random_index(2)];
@@ -134,7 +134,7 @@ impl TwoSiteRun {
         self.supervise_for(Duration::from_secs(5)).await;
         let mut healthy = read_live_records(&self.sites[0]).await;
         healthy.remove(&group);
-        let recovered = self.recover_on_node(directory, node, (group, until, &replacements))?;
+        let recovered = self.recover_shard_on_node(directory, node, (group, until, &replacements))?;
         for transfer in &recovered.transfers {
             self.trace.record_coverage(if transfer.suspense.is_some() {
                 "transfer put in suspense"
@@ -143,16 +143,17 @@ impl TwoSiteRun {
             });
         }
         self.sites[0].start(host_index_of_node(node)).await;
-        self.settle_topology().await?;
+        self.wait_for_topology_changes().await?;
         self.recovery_point_ms =
             until_ms.saturating_sub((until - recovered.complete_until) / 1_000_000 + CLOCK_TOLERANCE_MS);
         self.check_after_shard_recovery(clients).await?;
         let books = read_live_records(&self.sites[1]).await;
-        check_prefix(&healthy, &books)?;
-        let is_early =
-            |record: &&fen_book::Transfer| record.timestamp.get() + SECOND_NS < recovered.complete_until;
+        check_recovered_is_prefix(&healthy, &books)?;
+        let is_early = |record: &&fen_book::Transfer| {
+            record.timestamp.get() + LOG_TIME_MARGIN_NS < recovered.complete_until
+        };
         let early = real.get(&group).into_iter().flatten().take_while(is_early).copied().collect();
-        check_prefix(&ShardRecords::from([(group, early)]), &books)
+        check_recovered_is_prefix(&ShardRecords::from([(group, early)]), &books)
     }
 
     /// Runs the two-site checks, which examine the second site, on the only one.

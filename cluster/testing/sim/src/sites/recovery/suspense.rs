@@ -11,11 +11,11 @@ use tonic::Request;
 /// More than the clients ever pay into an account.
 const DEPOSIT_AMOUNT: u128 = 1_000_000_000;
 /// The first of two ids that no client uses.
-const FIRST_ID: u128 = 1 << 100;
+const FIRST_UNUSED_TRANSFER_ID: u128 = 1 << 100;
 
 impl TwoSiteRun {
     /// Funds a customer of a shard, who pays it all to another shard. Does nothing if either side has no customer.
-    pub(super) async fn spend_a_deposit(&mut self, group: u32) -> Result<(), String> {
+    pub(super) async fn deposit_then_pay_other_shard(&mut self, group: u32) -> Result<(), String> {
         let directory = self.cluster_directory_views(0).next().ok_or("no node is running")?;
         let (own, others): (Vec<AccountId>, Vec<AccountId>) =
             (self.client_context.accounts_by_shard.concat())
@@ -23,7 +23,7 @@ impl TwoSiteRun {
                 .partition(|account| shard_of_account(&directory, *account) == Some(group));
         let (Some(&payer), Some(&payee)) = (own.first(), others.first()) else { return Ok(()) };
         for (id, debit_account_id, credit_account_id) in
-            [(FIRST_ID, BANK_ACCOUNT, payer), (FIRST_ID + 1, payer, payee)]
+            [(FIRST_UNUSED_TRANSFER_ID, BANK_ACCOUNT, payer), (FIRST_UNUSED_TRANSFER_ID + 1, payer, payee)]
         {
             let transfer = Transfer {
                 id: TransferId::new(id),

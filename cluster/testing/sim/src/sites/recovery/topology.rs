@@ -71,7 +71,7 @@ impl TwoSiteRun {
     }
 
     /// Waits until the primary has carried out every change.
-    pub(super) async fn settle_topology(&mut self) -> Result<(), String> {
+    pub(super) async fn wait_for_topology_changes(&mut self) -> Result<(), String> {
         // If the leader fails right after accepting a split, the other nodes do not know of it until the next election.
         let added_shard = self.added_shard;
         let is_settled = |directory: Arc<Directory>| {
@@ -88,7 +88,7 @@ impl TwoSiteRun {
 
     /// Waits for the previous change, and requests the next one without waiting for it.
     pub(super) async fn change_topology(&mut self, change: TopologyChange) -> Result<(), String> {
-        self.settle_topology().await?;
+        self.wait_for_topology_changes().await?;
         self.trace.log(&format!("topology: {change:?}"));
         match change {
             TopologyChange::Split => self.split_random_shard().await.map(drop),

@@ -17,13 +17,14 @@ impl Book {
     /// Removes a deposit from the accrual totals before its record changes. The next day-end adds it again.
     pub(super) fn remove_from_accruals(&mut self, index: u32) {
         let Some(through) =
-            self.deposits.accruals.through.filter(|_| self.deposits.accruals.is_included(index))
+            self.deposits.accruals.through.filter(|_| self.deposits.accruals.is_in_accrual_totals(index))
         else {
             return;
         };
         let before = through.plus_days(-1).unwrap_or(through);
         let key = self.deposits.accrual_key(index, before);
-        let (own_terms, terms) = (self.deposits.terms_since_opening(index), self.deposits.terms_for_key(key));
+        let (own_terms, terms) =
+            (self.deposits.terms_since_opening(index), self.deposits.terms_for_accrual_key(key));
         let balances = self.balances_earning_agreed_interest(index, through);
         let earned =
             Accruing { terms: &own_terms }.earned_by(&balances, self.deposits.accrues_from(index), through);
@@ -35,7 +36,7 @@ impl Book {
             sums.earned.add(&earned, false);
             sums.shares.add(&shares, false);
         }
-        accruals.set_included(index, false);
+        accruals.set_in_accrual_totals(index, false);
         accruals.enqueue(index);
     }
 
@@ -48,20 +49,20 @@ impl Book {
         let keys: Vec<_> = self.deposits.accruals.groups.keys().copied().collect();
         for key in keys {
             let has_same_tiers =
-                Accruing { terms: &self.deposits.terms_for_key(key) }.has_same_tiers(before, today);
+                Accruing { terms: &self.deposits.terms_for_accrual_key(key) }.has_same_tiers(before, today);
             if !has_same_tiers {
-                self.deposits.requeue_group(key.0);
+                self.deposits.requeue_accrual_group(key.0);
             }
         }
         let mut accruals = core::mem::take(&mut self.deposits.accruals);
         let (mut deposit_terms_cache, mut group_terms_cache) =
             (self.deposits.terms_cache(), self.deposits.terms_cache());
         for (key, sums) in &mut accruals.groups {
-            let terms = self.deposits.terms_for_key(*key);
+            let terms = self.deposits.terms_for_accrual_key(*key);
             sums.earned.add(&Accruing { terms: &terms }.earned(&sums.shares, through, today), true);
         }
         for index in core::mem::take(&mut accruals.changed) {
-            if accruals.is_included(index) {
+            if accruals.is_in_accrual_totals(index) {
                 let key = self.deposits.accrual_key(index, today);
                 let accruing = Accruing { terms: group_terms_cache.get(key) };
                 let (closing, current) = self.previous_and_current_balance(index);
@@ -71,13 +72,13 @@ impl Book {
             }
         }
         for (key, sums) in &mut accruals.groups {
-            let terms = self.deposits.terms_for_key(*key);
+            let terms = self.deposits.terms_for_accrual_key(*key);
             sums.earned
                 .add(&Accruing { terms: &terms }.earned(&sums.shares, through.max(today), next_day), true);
         }
         for index in core::mem::take(&mut accruals.queued) {
             let owner = self.accounts.get(self.deposits.record(index).account).id;
-            if accruals.is_included(index)
+            if accruals.is_in_accrual_totals(index)
                 || !self.deposits.earns_interest_on(index, today)
                 || !self.accounts.serves(owner)
             {

@@ -159,7 +159,7 @@ impl Book {
 
     /// Returns the amounts of the calculated postings in `lines` that have not been posted yet. Each is posted
     /// once, regardless of later postings.
-    fn amounts_due(&self, index: u32, lines: &[InterestPosting]) -> DepositAmountsToPost {
+    fn unposted_amounts(&self, index: u32, lines: &[InterestPosting]) -> DepositAmountsToPost {
         let due = DepositAmountsToPost::from_postings(lines, self.deposits.record(index));
         if !self.behaviour().charges_early_withdrawal_penalty_once() {
             return due;
@@ -206,7 +206,7 @@ impl Book {
 
     /// Runs sweeps, posts the amounts due before a day starts, and detects dormant deposits, within one
     /// shared limit on the number of deposits. Returns how many were processed.
-    pub(crate) fn settle_deposits(
+    pub(crate) fn run_deposit_day_end(
         &mut self,
         next_day: Day,
         budget: usize,
@@ -235,7 +235,7 @@ impl Book {
             let is_posted = if is_term {
                 self.settle_term_deposit(index, yesterday, timestamp, prefetch)
             } else {
-                self.settle_period(index, next_day, timestamp, prefetch)
+                self.settle_savings_period(index, next_day, timestamp, prefetch)
             };
             let tomorrow = next_day.plus_days(1);
             let next = if is_posted { self.next_posting_day(index, next_day) } else { tomorrow };
@@ -243,7 +243,7 @@ impl Book {
             let may_post_same_day =
                 is_posted && !is_term && self.behaviour().posts_overdue_periods_together();
             let earliest = if may_post_same_day { Some(next_day) } else { tomorrow };
-            self.deposits.set_wake_day(index, next.map(|next| next.max(earliest.unwrap_or(next))));
+            self.deposits.schedule_processing_day(index, next.map(|next| next.max(earliest.unwrap_or(next))));
         }
         count.saturating_add(self.run_dormancy_checks(next_day, budget.saturating_sub(count)))
     }
@@ -261,7 +261,7 @@ impl Book {
             return !self.behaviour().retries_failed_interest_postings();
         };
         lines.retain(|line| line.on <= today);
-        let due = self.amounts_due(index, &lines);
+        let due = self.unposted_amounts(index, &lines);
         if !self.post_interest_due(index, due, timestamp, prefetch) {
             return false;
         }
@@ -281,7 +281,7 @@ impl Book {
     }
 
     /// Returns whether a withdrawal is taken first from paid interest that does not compound.
-    pub(crate) fn pays_interest_first(&self, index: u32) -> bool {
+    pub(crate) fn withdraws_paid_interest_first(&self, index: u32) -> bool {
         let terms = &self.deposits.product_version_at(self.deposits.record(index).version).terms;
         let compounds_after_maturity = self.behaviour().compounds_interest_after_maturity();
         let is_earning = terms.after_maturity.is_some_and(|after| after.on == MaturedOn::DepositAndInterest)
@@ -293,21 +293,22 @@ impl Book {
     /// excess is an early partial withdrawal and is settled at day-end.
     pub(crate) fn record_withdrawal(&mut self, index: u32, amount: Amount) {
         let today = self.loans.today();
-        let idle = self.deposits.record(index).idle;
+        let non_earning_interest = self.deposits.record(index).non_earning_interest;
         let amount = i128::try_from(amount.get()).unwrap_or(i128::MAX);
         if self.behaviour().tracks_paid_interest_by_day() {
             self.track_paid_interest(index, self.value_dated_balance(index).saturating_add(amount));
             self.refresh_uncompounded_interest(index);
-        } else if idle > 0 && self.pays_interest_first(index) {
-            self.deposits.record_mut(index).idle = idle.saturating_sub(idle.min(amount));
+        } else if non_earning_interest > 0 && self.withdraws_paid_interest_first(index) {
+            self.deposits.record_mut(index).non_earning_interest =
+                non_earning_interest.saturating_sub(non_earning_interest.min(amount));
         }
         let record = self.deposits.record(index);
         let terms = &self.deposits.product_version_at(record.version).terms;
         let is_settled_early =
             terms.term.is_some() && terms.early.is_some() && self.deposits.earns_interest_on(index, today);
-        if idle.saturating_sub(record.idle) < amount && is_settled_early {
+        if non_earning_interest.saturating_sub(record.non_earning_interest) < amount && is_settled_early {
             self.remove_from_accruals(index);
-            self.deposits.set_wake_day(index, today.plus_days(1));
+            self.deposits.schedule_processing_day(index, today.plus_days(1));
         }
     }
 
@@ -322,12 +323,12 @@ impl Book {
         self.deposits.accruals.enqueue(index);
         let record = self.deposits.record_mut(index);
         (record.version, record.opened_on, record.from) = (version, from.number(), from.number());
-        (record.interest, record.tax, record.idle, record.since) = (0, 0, 0, from.number());
+        (record.interest, record.tax, record.non_earning_interest, record.since) = (0, 0, 0, from.number());
         self.track_paid_interest(index, self.value_dated_balance(index));
     }
 
     /// Posts the amounts due when a deposit is closed.
-    pub(super) fn settle_at_close(
+    pub(super) fn post_amounts_due_at_closure(
         &mut self,
         index: u32,
         today: Day,
@@ -345,8 +346,8 @@ impl Book {
         let history = self.term_deposit_history(index, today);
         let is_early = history.matures_on().is_some_and(|matures_on| today < matures_on);
         let deposit = Deposit { closed_on: is_early.then_some(today), ..history };
-        let due =
-            self.amounts_due(index, &self.calculate_term_deposit_postings(&deposit).map_err(Status::Terms)?);
+        let due = self
+            .unposted_amounts(index, &self.calculate_term_deposit_postings(&deposit).map_err(Status::Terms)?);
         if self.post_interest_due(index, due, timestamp, prefetch) {
             Ok(())
         } else {

@@ -16,7 +16,7 @@ use crate::book::Book;
 use crate::command_batch::{AccountBatch, run};
 use crate::deposit::PRODUCTS_MAX;
 use crate::deposit::product::{DepositProduct, DepositRole, deposit_control_account};
-use crate::deposit::register::{DepositRecord, FLAG_OPEN, FLAG_RENEWS_AT_MATURITY, NO_WAKE_DAY};
+use crate::deposit::register::{DepositRecord, FLAG_OPEN, FLAG_RENEWS_AT_MATURITY, NO_PROCESSING_DAY};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Code, Timestamp};
 use crate::status::CreateTransferStatus;
@@ -90,13 +90,13 @@ impl Book {
     fn activate_product_version(&mut self, id: u128, posting_dates_changed: bool) {
         let Some((version, _)) = self.deposits.current_product_version(id) else { return };
         if let Some(today) = self.loans.business_date {
-            self.deposits.details.set_effective_on(version, today);
+            self.deposits.details.set_version_effective_date(version, today);
         }
         let savings =
             if posting_dates_changed { self.deposits.open_savings_accounts_of(id) } else { Vec::new() };
         for index in savings {
             let next = self.next_posting_day(index, self.loans.today());
-            self.deposits.set_wake_day(index, next);
+            self.deposits.schedule_processing_day(index, next);
         }
     }
 
@@ -122,17 +122,17 @@ impl Book {
             opened_on: on.number(),
             from: from.number(),
             since: on.number(),
-            wakes_on: NO_WAKE_DAY,
+            next_processing_day: NO_PROCESSING_DAY,
             state: if renews { FLAG_OPEN | FLAG_RENEWS_AT_MATURITY } else { FLAG_OPEN }
-                | self.month_charged_flag_at_reopening(slot, on),
+                | self.monthly_fee_flag_at_reopening(slot, on),
             ..DepositRecord::default()
         };
         self.deposits.open(record);
         let index =
             self.deposits.index_of_account(slot).expect("a deposit that was just opened has a record");
         self.track_paid_interest(index, self.value_dated_balance(index));
-        let wakes_on = self.next_posting_day(index, on);
-        self.deposits.set_wake_day(index, wakes_on);
+        let next_processing_day = self.next_posting_day(index, on);
+        self.deposits.schedule_processing_day(index, next_processing_day);
         self.deposits.schedule_dormancy_check(index);
         let account = self.accounts.get_mut(slot);
         account.flags = account.flags.with(AccountFlags::EARNS);
@@ -215,18 +215,18 @@ impl Book {
         };
         self.remove_from_accruals(index);
         let mut timestamp = previous_timestamp;
-        match self.settle_at_close(index, today, &mut timestamp, prefetch) {
+        match self.post_amounts_due_at_closure(index, today, &mut timestamp, prefetch) {
             Ok(()) => {}
             Err(status) => return status,
         }
-        self.deposits.set_wake_day(index, None);
+        self.deposits.schedule_processing_day(index, None);
         self.deposits.set_dormancy_check(index, None);
         self.remove_sweep(index);
         self.deposits.prune_balance_history_before(index, Day::MAX);
         self.deposits.details.clear_deposit(index);
         self.deposits.remove_paid_interest(index);
         let charges_month_once = self.behaviour().charges_each_month_once();
-        let state = if charges_month_once { self.month_charged_flag_at_close(index, today) } else { 0 };
+        let state = if charges_month_once { self.monthly_fee_flag_at_closure(index, today) } else { 0 };
         let record = self.deposits.record_mut(index);
         record.state = state;
         record.from = today.number();

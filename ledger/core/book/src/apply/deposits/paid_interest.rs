@@ -12,7 +12,7 @@ impl Book {
     /// Returns a deposit's balance, excluding amounts with a future value date.
     pub(super) fn value_dated_balance(&self, index: u32) -> i128 {
         let account = self.accounts.get(self.deposits.record(index).account);
-        holder_balance(account).saturating_sub(self.deposits.details.future_valued_amount(index))
+        holder_balance(account).saturating_sub(self.deposits.details.future_dated_amount(index))
     }
 
     /// Starts tracking a deposit's paid interest by day, if withdrawals are taken from that interest first. For a
@@ -22,9 +22,9 @@ impl Book {
         if !self.behaviour().tracks_paid_interest_by_day() {
             return;
         }
-        let (today, uncompounded) = (self.loans.today(), self.deposits.record(index).idle);
+        let (today, uncompounded) = (self.loans.today(), self.deposits.record(index).non_earning_interest);
         let (is_withdrawn_first, is_term) =
-            (self.pays_interest_first(index), self.deposits.is_term_deposit(index));
+            (self.withdraws_paid_interest_first(index), self.deposits.is_term_deposit(index));
         if !is_withdrawn_first {
             self.deposits.remove_paid_interest(index);
         } else if (uncompounded != 0 || !is_term) && !self.deposits.tracks_paid_interest(index) {
@@ -50,7 +50,7 @@ impl Book {
             self.refresh_uncompounded_interest(index);
         } else {
             let record = self.deposits.record_mut(index);
-            record.idle = record.idle.saturating_add(net);
+            record.non_earning_interest = record.non_earning_interest.saturating_add(net);
             self.track_paid_interest(index, current_balance);
         }
     }
@@ -70,10 +70,10 @@ impl Book {
         {
             return self.refresh_uncompounded_interest(index);
         }
-        let lower_bound = if has_overdraft_interest { 0 } else { record.idle.min(0) };
-        let clamped = record.idle.clamp(lower_bound, self.value_dated_balance(index).max(0));
-        if clamped != record.idle {
-            self.deposits.record_mut(index).idle = clamped;
+        let lower_bound = if has_overdraft_interest { 0 } else { record.non_earning_interest.min(0) };
+        let clamped = record.non_earning_interest.clamp(lower_bound, self.value_dated_balance(index).max(0));
+        if clamped != record.non_earning_interest {
+            self.deposits.record_mut(index).non_earning_interest = clamped;
         }
     }
 

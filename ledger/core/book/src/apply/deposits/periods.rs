@@ -8,7 +8,7 @@ use super::interest::DepositAmountsToPost;
 use crate::agreement::status::AgreementStatus as Status;
 use crate::book::Book;
 use crate::deposit::product::{Charges, DepositProduct, OverdrawnDays, year_month_number};
-use crate::deposit::register::{DepositRecord, FLAG_MONTH_CHARGED, day_from_number};
+use crate::deposit::register::{DepositRecord, FLAG_MONTHLY_FEE_CHARGED, day_from_number};
 use crate::prefetch::Prefetch;
 use crate::quantity::{Amount, Timestamp};
 use fen_deposits::{BalanceRule, ChangeRule, DepositStatus, EarnedInPeriod, PeriodEnd};
@@ -44,9 +44,9 @@ pub(super) fn day_before(day: Day) -> Day {
 
 impl DepositRecord {
     /// Returns the last month for which the monthly fee was charged when the deposit was closed, if any.
-    pub(crate) fn month_charged_at_close(&self) -> Option<i32> {
+    pub(crate) fn last_fee_month_at_closure(&self) -> Option<i32> {
         let last = day_before(day_from_number(self.from)).max(day_from_number(self.opened_on));
-        (self.state & FLAG_MONTH_CHARGED != 0).then(|| year_month_number(last))
+        (self.state & FLAG_MONTHLY_FEE_CHARGED != 0).then(|| year_month_number(last))
     }
 }
 
@@ -63,7 +63,7 @@ impl Book {
         let (newest, _) = self.deposits.current_product_version(id)?;
         let in_force_since = |version| self.deposits.details.version_effective_date(version);
         if !self.behaviour().uses_product_version_of_period() || in_force_since(newest) <= from {
-            return self.period_under_version(newest, index, from, ends_on).0;
+            return self.period_under_product_version(newest, index, from, ends_on).0;
         }
         let savings = self.deposits.product_versions(id).filter(|(_, product)| product.terms.term.is_none());
         let versions: Vec<u32> = savings.map(|(version, _)| version).collect();
@@ -73,14 +73,14 @@ impl Book {
             if in_force_since(version) > last.max(from) {
                 break;
             }
-            (period, last) = self.period_under_version(version, index, from, ends_on);
+            (period, last) = self.period_under_product_version(version, index, from, ends_on);
         }
         period
     }
 
     /// Returns the period under one product version, and the last day on which a newer version would still
     /// apply to it.
-    fn period_under_version(
+    fn period_under_product_version(
         &self,
         version: u32,
         index: u32,
@@ -149,7 +149,7 @@ impl Book {
         let months = year_month_number(day_before(to))
             .saturating_sub(year_month_number(day_before(from.max(opened_on))));
         let has_partial_first_month =
-            is_first && opened_on.ymd().2 > 1 && record.state & FLAG_MONTH_CHARGED == 0;
+            is_first && opened_on.ymd().2 > 1 && record.state & FLAG_MONTHLY_FEE_CHARGED == 0;
         let months = u32::try_from(months).unwrap_or(0).saturating_add(u32::from(has_partial_first_month));
         let counts_by_month = self.behaviour().counts_free_payments_by_month();
         let payments = if from > day_from_number(record.from) {
@@ -163,7 +163,7 @@ impl Book {
     }
 
     /// Settles a savings period that has ended. Returns `false` if the account rejects the posting.
-    pub(super) fn settle_period(
+    pub(super) fn settle_savings_period(
         &mut self,
         index: u32,
         next_day: Day,
@@ -194,7 +194,7 @@ impl Book {
             self.deposits.details.record_overdrawn_days(index, charged);
         }
         let first_needed_day = self.first_balance_day_needed(period.version, end.to);
-        let (uncompounded, net) = (self.deposits.record(index).idle, due.net_amount());
+        let (uncompounded, net) = (self.deposits.record(index).non_earning_interest, due.net_amount());
         if behaviour.compounds_from_period_end() && end.compounds {
             // The interest compounds from the first day of the next period, however late it is booked.
             let today = self.loans.today();
@@ -214,7 +214,7 @@ impl Book {
         // the next day.
         let is_paid_first = !behaviour.tracks_paid_interest_by_day() || end.booked_on < end.to;
         if end.compounds {
-            self.deposits.record_mut(index).idle = 0;
+            self.deposits.record_mut(index).non_earning_interest = 0;
             self.track_paid_interest(index, 0);
         } else if is_paid_first {
             self.add_uncompounded_interest(index, net);
@@ -276,7 +276,7 @@ impl Book {
         let (mut due, mut periodic_charges, mut from) =
             (DepositAmountsToPost::default(), Amount::ZERO, day_from_number(record.from));
         let (mut charged, mut awaiting_compounding) =
-            (self.deposits.details.overdrawn_days(index), record.idle);
+            (self.deposits.details.overdrawn_days(index), record.non_earning_interest);
         let version = loop {
             let period = self.next_period_to_settle_at_close(index, from, today);
             let (period_due, period_charges) =
@@ -321,29 +321,29 @@ impl Book {
         UnpostedInterestPeriod { version: newest.map_or(version, |(newest, _)| newest), ..remainder }
     }
 
-    /// Returns [`FLAG_MONTH_CHARGED`] if the fee for the month of a deposit's last day has been charged, and zero
+    /// Returns [`FLAG_MONTHLY_FEE_CHARGED`] if the fee for the month of a deposit's last day has been charged, and zero
     /// otherwise.
-    pub(super) fn month_charged_flag_at_close(&self, index: u32, today: Day) -> u32 {
+    pub(super) fn monthly_fee_flag_at_closure(&self, index: u32, today: Day) -> u32 {
         let record = self.deposits.record(index);
         let opened_on = day_from_number(record.opened_on);
         let is_charged = !self.deposits.product_version_at(record.version).charges.monthly.is_zero();
         let is_opening_month = year_month_number(day_before(today)) <= year_month_number(opened_on);
         if today > opened_on && is_charged {
-            FLAG_MONTH_CHARGED
+            FLAG_MONTHLY_FEE_CHARGED
         } else if is_opening_month {
-            record.state & FLAG_MONTH_CHARGED
+            record.state & FLAG_MONTHLY_FEE_CHARGED
         } else {
             0
         }
     }
 
-    /// Returns `FLAG_MONTH_CHARGED` if the account's previous deposit was already charged the fee for the month in
+    /// Returns `FLAG_MONTHLY_FEE_CHARGED` if the account's previous deposit was already charged the fee for the month in
     /// which the new deposit opens, and zero otherwise.
-    pub(super) fn month_charged_flag_at_reopening(&self, slot: crate::quantity::AccountSlot, on: Day) -> u32 {
+    pub(super) fn monthly_fee_flag_at_reopening(&self, slot: crate::quantity::AccountSlot, on: Day) -> u32 {
         let before = self
             .deposits
             .index_of_account(slot)
-            .and_then(|index| self.deposits.record(index).month_charged_at_close());
-        if before == Some(year_month_number(on)) { FLAG_MONTH_CHARGED } else { 0 }
+            .and_then(|index| self.deposits.record(index).last_fee_month_at_closure());
+        if before == Some(year_month_number(on)) { FLAG_MONTHLY_FEE_CHARGED } else { 0 }
     }
 }

@@ -21,7 +21,7 @@ use super::interest::DepositAmountsToPost;
 use super::periods::day_before;
 use crate::agreement::command::{AgreementOrder, Correction};
 use crate::agreement::status::AgreementStatus as Status;
-use crate::bank_ids::is_bank_id;
+use crate::bank_ids::is_bank_generated_id;
 use crate::book::Book;
 use crate::clearing::{POSTING_STEPS, step_id};
 use crate::deposit::paid_interest::{NonEarningInterestState, ValueDateChange};
@@ -73,7 +73,7 @@ impl ValueDateMove {
 impl Book {
     /// Returns the amount by which a posted transfer credited an account (negative for a debit), and its
     /// record on that account.
-    fn posted_movement(
+    fn posted_net_credit(
         &self,
         account_id: AccountId,
         transfer_id: TransferId,
@@ -112,7 +112,7 @@ impl Book {
             .index_of_account(slot)
             .filter(|deposit_index| self.deposits.record(*deposit_index).is_open());
         let Some(deposit_index) = open else { return Status::DepositNotFound };
-        let movement_change = self.posted_movement(operation.account_id, transfer_id, prefetch);
+        let movement_change = self.posted_net_credit(operation.account_id, transfer_id, prefetch);
         let Some((amount, transfer_record)) = movement_change else {
             return Status::TransferNotFound;
         };
@@ -120,7 +120,7 @@ impl Book {
         let record = *self.deposits.record(deposit_index);
         let (opened_on, from) = (day_from_number(record.opened_on), day_from_number(record.from));
         let (today, accepts_future) = (self.loans.today(), self.behaviour().accepts_future_value_dates());
-        if self.behaviour().fixes_value_dates_of_bank_postings() && is_bank_id(transfer_id.get()) {
+        if self.behaviour().rejects_redating_bank_postings() && is_bank_generated_id(transfer_id.get()) {
             return Status::TransferIsTheBanksOwn;
         }
         if value_on < opened_on || value_on > today && !accepts_future {
@@ -168,7 +168,7 @@ impl Book {
             }
         } else {
             let record = self.deposits.record_mut(deposit_index);
-            record.idle = record.idle.saturating_add(due.net_amount());
+            record.non_earning_interest = record.non_earning_interest.saturating_add(due.net_amount());
         }
         let (delta, days) = movement_change.balance_delta();
         self.deposits.adjust_past_balances(deposit_index, days, delta);
@@ -208,17 +208,17 @@ impl Book {
             .filter(|_| terms.overdraft.is_none());
         let overdrafts = &self.deposits.details.past_overdrafts;
         let lines = match (&tracked, specified) {
-            (Some(paid), None) => {
-                self.correction_by_value_days(terms, from, (movement_change, paid)).map_err(Status::Terms)?
-            }
+            (Some(paid), None) => self
+                .correction_from_daily_history(terms, from, (movement_change, paid))
+                .map_err(Status::Terms)?,
             (Some(paid), Some(_)) => {
-                self.correction_by_value_days(terms, from, (movement_change, paid)).unwrap_or_default()
+                self.correction_from_daily_history(terms, from, (movement_change, paid)).unwrap_or_default()
             }
             (None, None)
                 if has_linear_interest(terms)
-                    && !overdrafts.may_have_discarded_ranges(movement_change.deposit_index, first) =>
+                    && !overdrafts.may_lack_overdraft_history(movement_change.deposit_index, first) =>
             {
-                self.interest_on_moved_amount(terms, from, movement_change).map_err(Status::Terms)?
+                self.interest_on_redated_amount(terms, from, movement_change).map_err(Status::Terms)?
             }
             (None, None) => return Err(Status::InterestIsPosted),
             (None, Some(_)) => Vec::new(),
@@ -289,7 +289,7 @@ impl Book {
 
     /// Calculates the correction per posting for a deposit whose value dates are recorded: the interest with
     /// the transfer on its new date, minus the interest before.
-    fn correction_by_value_days(
+    fn correction_from_daily_history(
         &self,
         terms: &DepositTerms,
         from: Day,
@@ -319,8 +319,10 @@ impl Book {
 
     /// Activates future-dated transfers when their value date starts, after everything for the previous day
     /// has been posted.
-    pub(crate) fn activate_future_dated(&mut self, start: Day) {
-        while let Some((deposit_index, transfer)) = self.deposits.details.next_future_valued(start) {
+    pub(crate) fn activate_future_dated_transfers(&mut self, start: Day) {
+        while let Some((deposit_index, transfer)) =
+            self.deposits.details.next_due_future_dated_transfer(start)
+        {
             self.remove_from_accruals(deposit_index);
             let balance = holder_balance(self.accounts.get(self.deposits.record(deposit_index).account));
             self.deposits.record_closing_balance(deposit_index, balance, start);
@@ -330,7 +332,7 @@ impl Book {
 
     /// Calculates the interest on the moved amount for the affected days, up to the first day whose interest
     /// is not yet posted.
-    fn interest_on_moved_amount(
+    fn interest_on_redated_amount(
         &self,
         terms: &DepositTerms,
         from: Day,

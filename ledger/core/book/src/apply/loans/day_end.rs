@@ -12,10 +12,10 @@ use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::book::Book;
 use crate::day_end_item::DayEndItem;
 use crate::loan::codes::DAY_END_CODE;
-use crate::loan::compact::CompactStep;
+use crate::loan::compact::CompactLoanChange;
 use crate::loan::control::Position;
 use crate::loan::day_end::{
-    CHUNK_LOANS, DAYS_AT_ONCE_MAX, DayEndReply, PRODUCTS_PER_UNIT, TIMESTAMPS_PER_CHUNK,
+    CHUNK_LOANS, DAYS_AT_ONCE_MAX, DayEndReply, PRODUCT_ACCRUALS_PER_WORK_UNIT, TIMESTAMPS_PER_CHUNK,
 };
 use crate::loan::loans::ProductVersions;
 use crate::loan::money::Money;
@@ -68,20 +68,20 @@ impl Book {
         let mut loans = 0_u32;
         let requested = usize::try_from(loans_max).unwrap_or(usize::MAX);
         let mut budget = if requested == 0 { CHUNK_LOANS } else { requested.min(CHUNK_LOANS) };
-        while let Some(day) = self.next_day_to_start().filter(|day| *day <= target) {
+        while let Some(day) = self.next_business_date_to_process().filter(|day| *day <= target) {
             let previous_day = day.plus_days(-1).unwrap_or(day);
-            if !self.close_collections_before(previous_day, timestamp, &mut month_end_budget) || budget == 0 {
+            if !self.run_collections_day_end(previous_day, timestamp, &mut month_end_budget) || budget == 0 {
                 assert!(timestamp <= last, "a chunk stays within its timestamp range");
                 return reply(self, LoanStatus::Created, false, loans);
             }
-            self.skip_to_day_before(day, timestamp);
-            let touched = self.roll_loans_forward(day, budget, &mut timestamp, prefetch);
+            self.skip_idle_days_before(day, timestamp);
+            let touched = self.run_day_end_for_loans(day, budget, &mut timestamp, prefetch);
             loans = loans.saturating_add(u32::try_from(touched).unwrap_or(u32::MAX));
             budget = budget.saturating_sub(touched);
-            if self.loans.next_wake_date().is_some_and(|next| next <= day) {
+            if self.loans.earliest_processing_day().is_some_and(|next| next <= day) {
                 continue;
             }
-            budget = budget.saturating_sub(self.settle_deposits(day, budget, &mut timestamp, prefetch));
+            budget = budget.saturating_sub(self.run_deposit_day_end(day, budget, &mut timestamp, prefetch));
             budget = budget.saturating_sub(self.transfer_expired_rule_balances(
                 day,
                 budget,
@@ -97,9 +97,9 @@ impl Book {
             budget = budget.saturating_sub(self.run_microfinance_day_end(day, budget, &mut timestamp));
             // The unpaid part of a receivable may have become a new loan.
             let next_wakes = [
-                self.loans.next_wake_date(),
-                self.deposits.next_wake_date(),
-                self.purposes.first_remainder_date(),
+                self.loans.earliest_processing_day(),
+                self.deposits.earliest_processing_day(),
+                self.purposes.earliest_rule_remainder_date(),
                 self.receivables.earliest_claim_payment_date(),
                 self.microfinance.first_day_end_work_date(),
             ];
@@ -107,16 +107,16 @@ impl Book {
             if next_wakes.into_iter().flatten().all(|next| next > day) {
                 budget =
                     budget.saturating_sub(self.post_accrued_loan_interest(day, &mut timestamp, prefetch));
-                self.activate_future_dated(day);
+                self.activate_future_dated_transfers(day);
                 let accrued = self.accrue_deposits(day, &mut timestamp, prefetch);
-                budget = budget.saturating_sub(accrued / PRODUCTS_PER_UNIT);
+                budget = budget.saturating_sub(accrued / PRODUCT_ACCRUALS_PER_WORK_UNIT);
                 budget = budget.saturating_sub(self.accrue_discounts(day, (&mut timestamp, last), prefetch));
                 self.loans.business_date = Some(day.max(self.loans.today()));
                 self.begin_business_date(day, timestamp);
             }
         }
         assert!(timestamp <= last, "a chunk stays within its timestamp range");
-        if !self.close_collections_before(target, timestamp, &mut month_end_budget) {
+        if !self.run_collections_day_end(target, timestamp, &mut month_end_budget) {
             return reply(self, LoanStatus::Created, false, loans);
         }
         self.loans.business_date = Some(target);
@@ -130,7 +130,7 @@ impl Book {
 
     /// Skips idle days by advancing the business date to the day before `day`. The postings that start `day`
     /// are then booked on that earlier date, as if each day were closed separately.
-    fn skip_to_day_before(&mut self, day: Day, timestamp: Timestamp) {
+    fn skip_idle_days_before(&mut self, day: Day, timestamp: Timestamp) {
         let is_skipped =
             |previous_day: &Day| self.loans.business_date.is_some_and(|today| today < *previous_day);
         if let Some(previous_day) = day.plus_days(-1).filter(is_skipped)
@@ -143,13 +143,13 @@ impl Book {
 
     /// Returns the next day to start: tomorrow if interest is accruing, otherwise the first day on which a
     /// loan changes.
-    fn next_day_to_start(&mut self) -> Option<Day> {
-        let wakes = self
+    fn next_business_date_to_process(&mut self) -> Option<Day> {
+        let scheduled_days = self
             .loans
-            .next_wake_date()
+            .earliest_processing_day()
             .into_iter()
-            .chain(self.deposits.next_wake_date())
-            .chain(self.purposes.first_remainder_date())
+            .chain(self.deposits.earliest_processing_day())
+            .chain(self.purposes.earliest_rule_remainder_date())
             .chain(self.receivables.earliest_claim_payment_date())
             .chain(self.microfinance.first_day_end_work_date())
             .min();
@@ -157,7 +157,7 @@ impl Book {
             || self.receivables.has_discounts()
             || self.loans.products.values().any(|versions| !versions.accruals.is_idle());
         let tomorrow = self.loans.business_date.filter(|_| is_accruing).and_then(|today| today.plus_days(1));
-        wakes.into_iter().chain(tomorrow).min()
+        scheduled_days.into_iter().chain(tomorrow).min()
     }
 
     /// Posts the unbilled loan interest accrued since the last posting, up to the start of a day, in one
@@ -177,17 +177,17 @@ impl Book {
         let closed = day.plus_days(-1).unwrap_or(day);
         for (product, accrual) in &changes {
             let change = accrued_interest_change(*accrual);
-            self.post_product_total(*product, &change, closed, timestamp, prefetch);
+            self.post_aggregate_product_change(*product, &change, closed, timestamp, prefetch);
             let versions =
                 self.loans.products.get_mut(product).expect("an accruing product is in the catalog");
             versions.posted.add(&change);
             versions.accruals.posted += *accrual;
         }
-        1_usize.saturating_add(changes.len() / PRODUCTS_PER_UNIT)
+        1_usize.saturating_add(changes.len() / PRODUCT_ACCRUALS_PER_WORK_UNIT)
     }
 
     /// Posts the aggregate change for all loans of a product.
-    fn post_product_total(
+    fn post_aggregate_product_change(
         &mut self,
         product_id: ProductId,
         change: &Position,
@@ -209,7 +209,7 @@ impl Book {
 
     /// Rolls at most `budget` loans forward to `day`. Collects what was due the day before, then bills and
     /// ages.
-    fn roll_loans_forward(
+    fn run_day_end_for_loans(
         &mut self,
         day: Day,
         budget: usize,
@@ -225,20 +225,25 @@ impl Book {
                 for (index, slot) in batch_slots.iter().enumerate() {
                     self.prefetch_for_day_end(batch_slots, &batch, index);
                     let precalculated = batch.get(index).and_then(Option::as_ref);
-                    self.close_day_of_loan((*slot, precalculated), day, (timestamp, prefetch), &mut changes);
+                    self.run_day_end_for_loan(
+                        (*slot, precalculated),
+                        day,
+                        (timestamp, prefetch),
+                        &mut changes,
+                    );
                 }
             }
         });
         (self.day_end_item, self.loans.register.current_slot) = (None, None);
         for (product, change) in changes {
-            self.post_product_total(product, &change, day, timestamp, prefetch);
+            self.post_aggregate_product_change(product, &change, day, timestamp, prefetch);
         }
         slots.len()
     }
 
     /// Runs one loan's day-end steps: repricing, collection, write-off, and rolling forward to `day`. Adds the
     /// change in position from the last step to its product's entry in `changes`.
-    fn close_day_of_loan(
+    fn run_day_end_for_loan(
         &mut self,
         (slot, precalculated): (LoanSlot, Option<&PrecalculatedLoan>),
         day: Day,
@@ -255,12 +260,12 @@ impl Book {
         self.collect_due_from_borrower((slot, precalculated), day, timestamp, prefetch);
         self.write_off_by_rule(slot, day, timestamp, prefetch);
         let total = changes.entry(self.loans.register.agreement(slot).product_id).or_default();
-        self.roll_loan_forward((slot, precalculated), day, total);
+        self.advance_loan_to_day((slot, precalculated), day, total);
         self.schedule_provision_relief(self.loans.register.record(slot).id, day);
     }
 
     /// Rolls one loan forward to a day and adds the change in its position to `total`.
-    fn roll_loan_forward(
+    fn advance_loan_to_day(
         &mut self,
         (slot, precalculated): (LoanSlot, Option<&PrecalculatedLoan>),
         day: Day,
@@ -269,14 +274,16 @@ impl Book {
         let Self { loans, accounts, .. } = self;
         let calculate = || loans.register.compact_loan(slot).map(|mut loan| loan.roll_forward(day));
         let known = precalculated
-            .and_then(|known| known.day_roll_if_unchanged(loans.register.record(slot).compact_state()));
+            .and_then(|known| known.next_day_change_if_valid(loans.register.record(slot).compact_state()));
         debug_assert!(known.is_none() || known == calculate().as_ref(), "a precalculated roll is exact");
         let calculated = if known.is_none() { calculate() } else { None };
-        if let Some(CompactStep { change, compact, wakes_on, unbilled }) = known.or(calculated.as_ref()) {
+        if let Some(CompactLoanChange { change, compact, next_processing_day, unbilled }) =
+            known.or(calculated.as_ref())
+        {
             let change = &change.to_position();
             loans.store_compact_state(
                 slot,
-                (compact, *wakes_on),
+                (compact, *next_processing_day),
                 change,
                 (&unbilled.0, &unbilled.1),
                 accounts,
@@ -340,7 +347,7 @@ impl Book {
         };
         // The business date is the last day rolled, so advance it before collecting for a later day.
         self.loans.business_date = Some(yesterday.max(self.loans.today()));
-        self.prefetch_later_collection(*timestamp);
+        self.prefetch_next_auto_debit_ids(*timestamp);
         let collection = precalculated.and_then(|known| Some((slot, known.collection.as_ref()?)));
         self.apply_precalculated_operation(
             &mut operation,
@@ -386,7 +393,7 @@ impl Book {
     /// Returns the unpaid amount of a loan that was due on or before a day.
     pub(super) fn unpaid_amount_due_through(&self, slot: LoanSlot, day: Day) -> Money {
         if let Some(loan) = self.loans.register.compact_loan(slot) {
-            return loan.due_through_as_of(day, self.loans.today());
+            return loan.amount_due_with_penalties_to(day, self.loans.today());
         }
         let loan = self.loans.loan_at(slot, &self.accounts);
         let state = self.loans.life(&loan);

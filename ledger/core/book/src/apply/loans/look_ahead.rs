@@ -75,7 +75,7 @@ impl Book {
     /// Prefetches the index entries for the ids that the next collection will use: the id shared by the event
     /// and its first transfer, and the ids of its last two transfers. Assumes that the current collection ends
     /// at timestamp `last` and that no other event intervenes.
-    pub(super) fn prefetch_later_collection(&self, last: Timestamp) {
+    pub(super) fn prefetch_next_auto_debit_ids(&self, last: Timestamp) {
         let id = |offset| bank_generated_transfer_id(Timestamp::new(last.get().saturating_add(offset)));
         self.loans.register.events.prefetch_index_entry(id(1).get());
         for offset in [1, TIMESTAMPS_PER_EVENT - 1, TIMESTAMPS_PER_EVENT] {

@@ -14,7 +14,7 @@ use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::command_batch::{AccountBatch, run};
 use crate::loan::codes::{CONTROL_CODE, EVENT_CODE};
-use crate::loan::command::{DECODE_INVARIANT_MESSAGE, LoanCommand, LoanOrderDecoder, LoanReply};
+use crate::loan::command::{DECODE_INVARIANT_MESSAGE, LoanCommand, LoanOperationDecoder, LoanReply};
 use crate::loan::compact::PrecalculatedRepayment;
 use crate::loan::control::{Position, Role, control_account};
 use crate::loan::money::Money;
@@ -25,7 +25,7 @@ use crate::loan::register::LoanSlot;
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::Outcome;
-use crate::plan::loan::{CompactLoanTarget, LoanPlan, LoanPlanner, LoanRejection, RegisterUpdate};
+use crate::plan::loan::{CompactLoanTarget, LoanPlan, LoanPlanner, LoanRegisterUpdate, LoanRejection};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, Timestamp, TransferId};
 use fen_terms::Day;
@@ -44,7 +44,7 @@ impl Book {
         timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> LoanReply {
-        if let Some(operations) = LoanOrderDecoder::from_body(body) {
+        if let Some(operations) = LoanOperationDecoder::from_body(body) {
             return LoanReply::Orders(self.apply_loan_operations(operations, timestamp, prefetch));
         }
         match LoanCommand::decode(body).expect(DECODE_INVARIANT_MESSAGE) {
@@ -95,7 +95,7 @@ impl Book {
     /// Applies loan operations in sequence.
     pub(super) fn apply_loan_operations(
         &mut self,
-        mut operations: LoanOrderDecoder<'_>,
+        mut operations: LoanOperationDecoder<'_>,
         last: Timestamp,
         prefetch: &Prefetch,
     ) -> Vec<Outcome<LoanStatus>> {
@@ -160,19 +160,19 @@ impl Book {
         };
         let records = self.tail.next_number();
         match planner.plan(operation) {
-            Ok(plan) => match self.pay_and_post(operation, &plan, initiator, (timestamp, prefetch)) {
+            Ok(plan) => match self.check_payer_and_post(operation, &plan, initiator, (timestamp, prefetch)) {
                 Ok(()) => {
                     let product_id = plan.product_id;
                     let has_posted = self.tail.next_number() > records;
                     self.record_event_in_loan_register(operation, plan, timestamp);
-                    self.update_security_after(operation);
+                    self.update_security_after_event(operation);
                     if !has_posted || !operation.act.operation().spec().is_recorded_as_transfers {
                         self.record_loan_event(operation, product_id, timestamp);
                     }
                     Outcome { timestamp, status: LoanStatus::Created }
                 }
                 Err(status) => {
-                    self.burn_event_id(operation.id, status);
+                    self.mark_event_id_rejected(operation.id, status);
                     Outcome { timestamp, status }
                 }
             },
@@ -188,7 +188,8 @@ impl Book {
             return;
         }
         if let Some(event) = self.loans.register.events.find_slot(operation.id) {
-            *amount = self.loans.register.order_at(event, &self.accounts).act.amount().unwrap_or_default();
+            *amount =
+                self.loans.register.operation_at(event, &self.accounts).act.amount().unwrap_or_default();
             return;
         }
         let (slot, on) =
@@ -210,7 +211,7 @@ impl Book {
 
     /// Posts an event, and counts the voluntary part of a repayment as the payer's spending. Rejects the event
     /// if the payer is not allowed to make that payment.
-    fn pay_and_post(
+    fn check_payer_and_post(
         &mut self,
         operation: &LoanOrder,
         plan: &LoanPlan,
@@ -227,10 +228,10 @@ impl Book {
             voluntary.map_or(0, |voluntary| u64::try_from(voluntary.amount.get()).unwrap_or(u64::MAX));
         self.post_loan_plan(operation, plan, counted_spending, (timestamp, prefetch))?;
         if let Some(voluntary) = &voluntary {
-            self.count_voluntary_payment(voluntary, timestamp);
+            self.add_repayment_to_spending(voluntary, timestamp);
         }
         if self.behaviour().counts_voluntary_repayments_as_payments() {
-            self.uncount_voluntary_payment(operation, timestamp, prefetch);
+            self.remove_repayment_from_spending(operation, timestamp, prefetch);
         }
         Ok(())
     }
@@ -252,11 +253,11 @@ impl Book {
         };
         let mut change = plan.change;
         change.add(&accrued_interest_change(plan.accrued));
-        let last_leg = self.sale_result_leg(plan, timestamp, prefetch)?;
+        let last_leg = self.sale_gain_or_loss_leg(plan, timestamp, prefetch)?;
         if last_leg.is_some() {
             change[Role::Sold] -= plan.sale_gain;
         }
-        let relief = self.adjust_for_relief(operation.loan_id, &mut change);
+        let relief = self.adjust_for_provision_relief(operation.loan_id, &mut change);
         let posting = LoanChangeToPost {
             product_id: plan.product_id,
             change: &change,
@@ -271,7 +272,7 @@ impl Book {
 
     /// Marks an event's id as permanently rejected if the rejection depends on current account state, such as a
     /// balance. Does nothing if the rejection of the event's first transfer has already marked the id.
-    fn burn_event_id(&mut self, id: u128, status: LoanStatus) {
+    fn mark_event_id_rejected(&mut self, id: u128, status: LoanStatus) {
         use LoanStatus::{AccountAlreadyClosed, ExceedsCredits, ExceedsDebits};
         let id = TransferId::new(id);
         let is_transient = [AccountAlreadyClosed, ExceedsCredits, ExceedsDebits].contains(&status)
@@ -291,7 +292,12 @@ impl Book {
         versions.posted.add(&accrued_interest_change(plan.accrued));
         versions.accruals.posted += plan.accrued;
         match plan.entry {
-            RegisterUpdate::CompactState { target, compact, wakes_on, unbilled: (before, after) } => {
+            LoanRegisterUpdate::CompactState {
+                target,
+                compact,
+                next_processing_day,
+                unbilled: (before, after),
+            } => {
                 let slot = match target {
                     CompactLoanTarget::Existing(slot) => slot,
                     CompactLoanTarget::New { agreement, account } => {
@@ -301,13 +307,13 @@ impl Book {
                 loans.register.append_event(slot, operation, (timestamp, loans.behaviour), accounts);
                 loans.store_compact_state(
                     slot,
-                    (&compact, wakes_on),
+                    (&compact, next_processing_day),
                     &plan.change,
                     (&before, &after),
                     accounts,
                 );
             }
-            RegisterUpdate::Expanded { loan, evaluation: projection, reverses } => {
+            LoanRegisterUpdate::Expanded { loan, evaluation: projection, reverses } => {
                 let existing = loans.register.slot_of(loan.id);
                 let slot = existing.unwrap_or_else(|| loans.open(operation, accounts));
                 if let Some(event) = reverses.and_then(|event| loans.register.events.find_slot(event)) {

@@ -96,12 +96,12 @@ impl Book {
     }
 
     /// Counts the payment as spending.
-    pub(super) fn count_voluntary_payment(&mut self, voluntary: &VoluntaryPayment, timestamp: Timestamp) {
-        self.count_operation_payment((voluntary.payer, voluntary.payee), voluntary.amount, timestamp);
+    pub(super) fn add_repayment_to_spending(&mut self, voluntary: &VoluntaryPayment, timestamp: Timestamp) {
+        self.count_operation_as_spending((voluntary.payer, voluntary.payee), voluntary.amount, timestamp);
     }
 
     /// Reverses the spending that was counted for a repayment when that repayment is reversed.
-    pub(super) fn uncount_voluntary_payment(
+    pub(super) fn remove_repayment_from_spending(
         &mut self,
         operation: &LoanOrder,
         timestamp: Timestamp,

@@ -25,7 +25,7 @@ use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
 
 /// Totals below this value cannot overflow from any posting.
-const SAFE_TOTAL_MAX: Amount = Amount::new(1 << 120);
+const OVERFLOW_SAFE_TOTAL_MAX: Amount = Amount::new(1 << 120);
 
 /// The account flags that rule out the fast path.
 const FLAGS_EXCLUDING_FAST_PATH: AccountFlags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS
@@ -91,11 +91,11 @@ impl Book {
             }
         };
         let chain = PostingTransferChain { legs: &leg_buffer, tags: posting.tags, ledger, first };
-        let posted = if self.can_post_directly(&chain, posting.external, prefetch) {
-            self.post_directly(&chain, last, prefetch);
+        let posted = if self.can_post_without_checks(&chain, posting.external, prefetch) {
+            self.post_without_checks(&chain, last, prefetch);
             Ok(last)
         } else {
-            self.post_chain(&chain, last, prefetch).map(|()| last)
+            self.validate_and_post_chain(&chain, last, prefetch).map(|()| last)
         };
         self.leg_buffer = leg_buffer;
         posted
@@ -103,7 +103,7 @@ impl Book {
 
     /// Returns whether none of the transfers can be rejected. Only a used id or current balances can cause a
     /// rejection, and balances only for accounts that have limits or are close to 128-bit overflow.
-    fn can_post_directly(
+    fn can_post_without_checks(
         &self,
         chain: &PostingTransferChain<'_>,
         external: Option<(AccountSlot, Money)>,
@@ -150,13 +150,19 @@ impl Book {
         }
     }
 
-    fn post_directly(&mut self, chain: &PostingTransferChain<'_>, last: Timestamp, prefetch: &Prefetch) {
+    fn post_without_checks(
+        &mut self,
+        chain: &PostingTransferChain<'_>,
+        last: Timestamp,
+        prefetch: &Prefetch,
+    ) {
         if cfg!(debug_assertions) {
             let transfers = chain.build_transfers(self);
             let planned = plan_as_one_chain::<InternalTransferBatch>(self, &transfers, last, prefetch);
-            let planned = planned.map(|plans| plans.iter().map(compared_fields).collect());
-            let direct: Vec<_> =
-                (0..chain.legs.len()).map(|index| compared_fields(&chain.plan_leg(self, index))).collect();
+            let planned = planned.map(|plans| plans.iter().map(plan_fields_to_compare).collect());
+            let direct: Vec<_> = (0..chain.legs.len())
+                .map(|index| plan_fields_to_compare(&chain.plan_leg(self, index)))
+                .collect();
             assert_eq!(Some(direct), planned, "the fast path and the linked chain produce the same posting");
         }
         for index in 0..chain.legs.len() {
@@ -165,7 +171,7 @@ impl Book {
         }
     }
 
-    fn post_chain(
+    fn validate_and_post_chain(
         &mut self,
         chain: &PostingTransferChain<'_>,
         last: Timestamp,
@@ -183,11 +189,11 @@ impl Book {
 fn totals_are_far_from_overflow(account: &Account) -> bool {
     let sums =
         [account.debits_posted, account.debits_pending, account.credits_posted, account.credits_pending];
-    sums.iter().all(|sum| *sum < SAFE_TOTAL_MAX)
+    sums.iter().all(|sum| *sum < OVERFLOW_SAFE_TOTAL_MAX)
 }
 
 /// Returns the parts of a plan that are compared between the two posting paths.
-fn compared_fields(plan: &TransferPlan) -> (Transfer, AccountSlot, AccountSlot) {
+fn plan_fields_to_compare(plan: &TransferPlan) -> (Transfer, AccountSlot, AccountSlot) {
     (plan.record, plan.debit, plan.credit)
 }
 

@@ -10,7 +10,8 @@
 use crate::behaviour::Behaviour;
 use crate::cpu_cache::prefetch;
 use crate::loan::compact::{
-    CompactLoan, CompactLoanState, CompactRepayment, CompactStep, CompactTerms, PrecalculatedRepayment,
+    CompactLoan, CompactLoanChange, CompactLoanState, CompactLoanTerms, CompactRepayment,
+    PrecalculatedRepayment,
 };
 use crate::loan::loans::Loans;
 use crate::loan::money::Money;
@@ -34,7 +35,7 @@ pub(super) struct PrecalculatedLoan {
     /// The amount due up to the previous day.
     due: Money,
     pub(super) collection: Option<PrecalculatedRepayment>,
-    roll: CompactStep,
+    roll: CompactLoanChange,
 }
 
 impl PrecalculatedLoan {
@@ -64,7 +65,10 @@ impl PrecalculatedLoan {
     }
 
     /// Returns the roll to the next day, if the loan has this state after its collection.
-    pub(super) fn day_roll_if_unchanged(&self, state: Option<CompactLoanState>) -> Option<&CompactStep> {
+    pub(super) fn next_day_change_if_valid(
+        &self,
+        state: Option<CompactLoanState>,
+    ) -> Option<&CompactLoanChange> {
         let expected = self.collection.as_ref().map_or(&self.before.0, |collection| &collection.step.compact);
         (state.as_ref() == Some(expected)).then_some(&self.roll)
     }
@@ -75,7 +79,7 @@ pub(super) struct PrecalculationInputs {
     /// Each loan's agreement and compact state. Expanded loans have none.
     loans: Vec<Option<(u32, CompactLoanState)>>,
     /// The terms and the origination behaviour of each agreement.
-    agreements: BTreeMap<u32, (CompactTerms, Behaviour)>,
+    agreements: BTreeMap<u32, (CompactLoanTerms, Behaviour)>,
     day: Day,
     yesterday: Day,
     today: Day,
@@ -100,7 +104,7 @@ impl PrecalculationInputs {
         let copy = |slot: &LoanSlot| {
             let record = loans.register.record(*slot);
             let agreement = loans.register.agreements.get(record.agreement);
-            let (state, terms) = record.compact_state().zip(agreement.ordinary.as_ref())?;
+            let (state, terms) = record.compact_state().zip(agreement.compact_terms.as_ref())?;
             agreements
                 .entry(record.agreement)
                 .or_insert_with(|| (terms.clone(), agreement.contract.behaviour));
@@ -147,7 +151,7 @@ impl PrecalculationInputs {
         let is_due = terms.auto_debit && loan.overdue_since(self.day).is_some();
         let due = match is_due {
             true if state.as_of >= self.today => loan.amount_due_through(self.yesterday),
-            true => loan.clone().due_through_as_of(self.yesterday, self.today),
+            true => loan.clone().amount_due_with_penalties_to(self.yesterday, self.today),
             false => Money::ZERO,
         };
         let mut collection = None;

@@ -5,7 +5,7 @@ use crate::book::Book;
 use crate::loan::order::{LoanAction, LoanId, LoanOrder, Reschedule};
 use crate::loan::status::LoanStatus;
 use crate::loan::view::LoanView;
-use crate::plan::loan::{LoanPlanner, RegisterUpdate};
+use crate::plan::loan::{LoanPlanner, LoanRegisterUpdate};
 use crate::quantity::BusinessDate;
 use fen_terms::Day;
 
@@ -45,7 +45,7 @@ impl Book {
             precalculated: None,
         };
         let plan = planner.plan(&operation).map_err(|(status, _)| status)?;
-        let RegisterUpdate::Expanded { mut loan, .. } = plan.entry else {
+        let LoanRegisterUpdate::Expanded { mut loan, .. } = plan.entry else {
             unreachable!("rescheduling always rebuilds the loan from its events")
         };
         loan.behaviour = loans.behaviour;

@@ -28,7 +28,7 @@ impl Book {
         };
         let next = self.loans.next_repricing_date_of(slot, &self.accounts);
         let is_due = next.is_some_and(|due| applied_on < due && due < day)
-            && self.loans.register.record(slot).wakes_on() == Some(day);
+            && self.loans.register.record(slot).next_processing_day() == Some(day);
         if is_due {
             self.loans.register.calendar.schedule(day, slot);
         }

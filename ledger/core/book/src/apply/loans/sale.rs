@@ -18,7 +18,7 @@ impl Book {
     ///
     /// # Errors
     /// Returns a status if a client has opened a different account with the id of the account for gains and losses.
-    pub(super) fn sale_result_leg(
+    pub(super) fn sale_gain_or_loss_leg(
         &mut self,
         plan: &LoanPlan,
         last: Timestamp,

@@ -15,7 +15,7 @@ use crate::loan::order::{LoanAction, LoanId, LoanOrder};
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::microfinance::MicrofinanceStatus as Status;
-use crate::microfinance::remote::{PartyRole, SecurityLink};
+use crate::microfinance::remote::{SecurityLink, SecurityProviderRole};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 
@@ -38,7 +38,7 @@ fn divide_among_members(
 
 impl Book {
     /// Returns the overdue amount that no call in flight covers.
-    fn uncalled_arrears(&self, loan: &SecuredLoanSummary) -> Result<Money, Status> {
+    fn arrears_not_yet_called(&self, loan: &SecuredLoanSummary) -> Result<Money, Status> {
         let amount = loan.overdue - self.microfinance.remote.uncollected_calls_total(loan.id);
         if amount.is_positive() { Ok(amount) } else { Err(Status::NothingOverdue) }
     }
@@ -54,14 +54,14 @@ impl Book {
         guarantor: AccountId,
         context: (Timestamp, &Prefetch),
     ) -> OperationResult {
-        let loan = self.loan_to_secure(ids)?;
-        let link = loan.security_link(guarantor, PartyRole::Guarantor);
+        let loan = self.find_securable_loan(ids)?;
+        let link = loan.security_link(guarantor, SecurityProviderRole::Guarantor);
         let liability = self.guarantor_liability(&link).ok_or(Status::GuaranteeNotFound)?;
         let callable = self.callable_amount(guarantor, loan.id, liability)
-            - self.microfinance.remote.link_state(&link).called;
-        let amount = self.uncalled_arrears(&loan)?.min(callable);
+            - self.microfinance.remote.security_link_state(&link).called;
+        let amount = self.arrears_not_yet_called(&loan)?.min(callable);
         require(amount.is_positive(), Status::NothingToCall)?;
-        self.call_payment_from_party(&loan, (link, amount), context)
+        self.call_on_security_provider(&loan, (link, amount), context)
     }
 
     pub(super) fn call_group_guarantee(
@@ -69,41 +69,41 @@ impl Book {
         ids: (AccountId, LoanId),
         (mut after, prefetch): (Timestamp, &Prefetch),
     ) -> OperationResult {
-        let loan = self.loan_to_secure(ids)?;
+        let loan = self.find_securable_loan(ids)?;
         let leader = self.microfinance.secured.get(&loan.id).and_then(|security| security.group);
         let members = self.microfinance.group_members_of(leader.ok_or(Status::GroupNotFound)?);
         let funds_of = |member: &AccountId| {
-            let link = loan.security_link(*member, PartyRole::Member);
-            let state = self.microfinance.remote.link_state(&link);
+            let link = loan.security_link(*member, SecurityProviderRole::Member);
+            let state = self.microfinance.remote.security_link_state(&link);
             let remote = (state.available.unwrap_or_default() - state.called).or_zero();
             (self.accounts.slot_of(*member).map_or(remote, |slot| self.free_funds(slot, Money::ZERO)), link)
         };
         let funds = members.iter().filter(|member| **member != loan.account_id).map(funds_of).collect();
         let mut result = Err(Status::NothingToCall.into());
-        for part in divide_among_members(self.uncalled_arrears(&loan)?, funds) {
+        for part in divide_among_members(self.arrears_not_yet_called(&loan)?, funds) {
             // The call has succeeded once any member has paid.
-            result = result.or(self.call_payment_from_party(&loan, part, (after, prefetch)));
+            result = result.or(self.call_on_security_provider(&loan, part, (after, prefetch)));
             after = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
         }
         result
     }
 
-    fn call_payment_from_party(
+    fn call_on_security_provider(
         &mut self,
         loan: &SecuredLoanSummary,
         (link, amount): (SecurityLink, Money),
         context: (Timestamp, &Prefetch),
     ) -> OperationResult {
         if self.is_local_account(link.party) {
-            return self.repay_from_party(loan, (link, amount), context);
+            return self.repay_from_security_provider(loan, (link, amount), context);
         }
-        self.call_remote_party(link, amount);
+        self.request_remote_party_payment(link, amount);
         Ok(())
     }
 
     /// Repays a loan of either kind from a party's account, or from the clearing account if the party is on
     /// another shard. Uses the timestamps of one loan event.
-    pub(super) fn repay_from_party(
+    pub(super) fn repay_from_security_provider(
         &mut self,
         loan: &SecuredLoanSummary,
         (link, amount): (SecurityLink, Money),
@@ -151,7 +151,7 @@ impl Book {
     fn record_guarantee_call_payment(&mut self, link: SecurityLink, liability: Money, amount: Money) {
         let debt = self.secured_loan_summary(link.loan_id).map_or(Money::ZERO, |loan| loan.debt);
         let Some(security) = self.microfinance.secured.get_mut(&link.loan_id) else { return };
-        if link.role == PartyRole::Member {
+        if link.role == SecurityProviderRole::Member {
             security.group_called += amount;
         } else if let Some(guarantee) = security.guarantees.get_mut(&link.party) {
             // Clamping to the guaranteed amount matters only if the guarantee was released and given again between
@@ -166,7 +166,7 @@ impl Book {
     /// Updates a loan's security after an event. Reversing a called repayment refunds the party and restores their
     /// liability.
     #[inline]
-    pub(crate) fn update_security_after(&mut self, operation: &LoanOrder) {
+    pub(crate) fn update_security_after_event(&mut self, operation: &LoanOrder) {
         if let LoanAction::Reverse { event_id } = &operation.act
             && let Some((link, amount)) = self.microfinance.called_repayments.remove(event_id)
         {
@@ -176,7 +176,7 @@ impl Book {
                 self.guarantor_liability(&link).unwrap_or_default(),
                 -amount,
             );
-            self.sync_remote_link(link);
+            self.sync_remote_security_link(link);
         }
         self.update_security(operation.loan_id);
     }

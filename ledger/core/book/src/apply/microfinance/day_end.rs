@@ -26,11 +26,13 @@ impl Book {
             if let Some((_, key)) = state.calendar.first().copied().filter(|(on, _)| *on <= day) {
                 self.day_end_item = Some(DayEndTask::Borrower(key.0.get()));
                 *timestamp = self.roll_takings_loan(key, day, *timestamp);
-            } else if let Some((on, id)) = state.stale.first().copied().filter(|(on, _)| *on <= day) {
+            } else if let Some((on, id)) =
+                state.relief_recalculations.first().copied().filter(|(on, _)| *on <= day)
+            {
                 let borrower =
                     state.secured.get(&id).and_then(|security| self.accounts.slot_of(security.borrower));
                 self.day_end_item = borrower.map(|slot| DayEndTask::Borrower(slot.get()));
-                self.microfinance.stale.remove(&(on, id));
+                self.microfinance.relief_recalculations.remove(&(on, id));
                 // A loan that has moved to another shard is processed there.
                 if borrower.is_some() {
                     *timestamp = self.post_provision_relief(id, day, *timestamp);
@@ -69,7 +71,7 @@ impl Book {
     /// Posts the change in the part of a loan's provision that its cover makes unnecessary.
     fn post_provision_relief(&mut self, id: LoanId, day: Day, after: Timestamp) -> Timestamp {
         let relief = self.secured_loan_summary(id).map_or(Money::ZERO, |loan| {
-            pro_rata(loan.provision, self.recognised_cover(&loan), loan.principal)
+            pro_rata(loan.provision, self.principal_exempt_from_provision(&loan), loan.principal)
         });
         let Some(security) = self.microfinance.secured.get_mut(&id) else { return after };
         let increase = relief - core::mem::replace(&mut security.relief, relief);
@@ -78,7 +80,7 @@ impl Book {
         change[Role::Provision] = increase;
         change[Role::ProvisionExpense] = -increase;
         let details = PostingDetails { external: None, code: PROVISION_CODE, day, after };
-        self.post_to_product((product_id, id), &change, details)
+        self.post_to_control_accounts((product_id, id), &change, details)
     }
 
     /// Removes a borrower's takings loans and provision relief from the day-end until their next change.
@@ -89,6 +91,6 @@ impl Book {
         }
         let (borrower, secured) = (self.accounts.get(slot).id, &self.microfinance.secured);
         let is_other = |id: &LoanId| secured.get(id).is_none_or(|security| security.borrower != borrower);
-        self.microfinance.stale.retain(|(_, id)| is_other(id));
+        self.microfinance.relief_recalculations.retain(|(_, id)| is_other(id));
     }
 }

@@ -53,7 +53,7 @@ impl Book {
         require(previous != members, AgreementStatus::Exists)?;
         let mut customers = BTreeSet::new();
         for member in &members {
-            if !self.is_confirmed_remote(*member) {
+            if !self.is_confirmed_remote_account(*member) {
                 self.check_group_member(leader, *member, ledger)?;
             }
             require(customers.insert(customer_id_of(*member)), Status::MemberIsInAGroup)?;
@@ -93,7 +93,7 @@ impl Book {
     }
 
     pub(super) fn secure_by_group(&mut self, ids: (AccountId, LoanId)) -> OperationResult {
-        let loan = self.loan_to_secure(ids)?;
+        let loan = self.find_securable_loan(ids)?;
         let leader = self.microfinance.group_leader_of(loan.account_id).ok_or(Status::GroupNotFound)?;
         let is_secured = self.microfinance.secured.get(&loan.id).is_some_and(|one| one.group.is_some());
         require(!is_secured, AgreementStatus::Exists)?;

@@ -9,7 +9,9 @@ use crate::loan::product::ProductId;
 use crate::loan::view::LoanState;
 use crate::microfinance::MicrofinanceRegister;
 use crate::microfinance::register::TakingsLoanKey;
-use crate::microfinance::remote::{PartyCommitment, PartyRole, SecurityLink, SecurityLinkRequest};
+use crate::microfinance::remote::{
+    SecurityLink, SecurityLinkRequest, SecurityProviderCommitment, SecurityProviderRole,
+};
 use crate::microfinance::security::{CollateralKey, LoanSecurity};
 use crate::microfinance::takings::percent_of;
 use crate::microfinance::view::{
@@ -40,7 +42,7 @@ pub(super) struct SecuredLoanSummary {
 
 impl SecuredLoanSummary {
     /// Returns the link between this loan and a party.
-    pub(super) const fn security_link(&self, party: AccountId, role: PartyRole) -> SecurityLink {
+    pub(super) const fn security_link(&self, party: AccountId, role: SecurityProviderRole) -> SecurityLink {
         SecurityLink { loan_id: self.id, party, role, borrower: self.account_id, product_id: self.product_id }
     }
 }
@@ -162,7 +164,7 @@ impl Book {
             debt,
             principal: if loan.state == LoanState::Active { debt } else { Money::ZERO },
             overdue,
-            provision: -self.loans.posted_state(slot, &self.accounts).0[Role::Provision],
+            provision: -self.loans.posted_position_and_accrual(slot, &self.accounts).0[Role::Provision],
             is_written_off: loan.state == LoanState::WrittenOff,
             classification: (standing.days_past_due, standing.class, standing.stage, standing.is_non_accrual),
         })
@@ -187,11 +189,16 @@ impl Book {
     }
 
     /// Returns the amount that a party on another shard last reported as available.
-    fn reported_available_amount(&self, loan_id: LoanId, party: AccountId, role: PartyRole) -> Option<Money> {
+    fn remote_party_available_amount(
+        &self,
+        loan_id: LoanId,
+        party: AccountId,
+        role: SecurityProviderRole,
+    ) -> Option<Money> {
         let LoanSecurity { borrower, product_id, .. } = *self.microfinance.secured.get(&loan_id)?;
         self.microfinance
             .remote
-            .link_state(&SecurityLink { loan_id, party, role, borrower, product_id })
+            .security_link_state(&SecurityLink { loan_id, party, role, borrower, product_id })
             .available
     }
 
@@ -200,7 +207,7 @@ impl Book {
         if self.is_local_account(guarantor) {
             return self.local_callable_amount(guarantor, loan_id, liability);
         }
-        self.reported_available_amount(loan_id, guarantor, PartyRole::Guarantor)
+        self.remote_party_available_amount(loan_id, guarantor, SecurityProviderRole::Guarantor)
             .unwrap_or(liability)
             .min(liability)
     }
@@ -216,7 +223,7 @@ impl Book {
     }
 
     /// Returns the part of a loan's principal that its product exempts from provisioning.
-    pub(super) fn recognised_cover(&self, loan: &SecuredLoanSummary) -> Money {
+    pub(super) fn principal_exempt_from_provision(&self, loan: &SecuredLoanSummary) -> Money {
         let state = &self.microfinance;
         let (Some(security), Some(policy)) =
             (state.secured.get(&loan.id), state.policies.get(&loan.product_id))
@@ -246,7 +253,10 @@ impl Book {
     }
 
     /// Describes a guarantee for a loan on another shard.
-    fn remote_guarantee_view(&self, PartyCommitment { link, applied }: &PartyCommitment) -> GuaranteeView {
+    fn remote_guarantee_view(
+        &self,
+        SecurityProviderCommitment { link, applied }: &SecurityProviderCommitment,
+    ) -> GuaranteeView {
         let SecurityLinkRequest { amount, held, paid: called, .. } = *applied;
         let held = self.locally_held_liability(link.party, link.loan_id, held);
         GuaranteeView { loan_id: link.loan_id, guarantor_account_id: link.party, amount, held, called }
@@ -254,12 +264,14 @@ impl Book {
 
     /// Iterates over an item's pledges for loans on other shards.
     fn remote_pledge_views(&self, key: CollateralKey) -> impl Iterator<Item = PledgeView> + '_ {
-        self.microfinance.remote.commitments_of(key.0, PartyRole::Owner(key.1)).map(move |one| PledgeView {
-            loan_id: one.link.loan_id,
-            owner_account_id: key.0,
-            collateral_id: key.1,
-            amount: one.applied.amount,
-            cover: self.microfinance.pledge_cover(key, one.applied.held),
+        self.microfinance.remote.commitments_of(key.0, SecurityProviderRole::Owner(key.1)).map(move |one| {
+            PledgeView {
+                loan_id: one.link.loan_id,
+                owner_account_id: key.0,
+                collateral_id: key.1,
+                amount: one.applied.amount,
+                cover: self.microfinance.pledge_cover(key, one.applied.held),
+            }
         })
     }
 
@@ -267,7 +279,8 @@ impl Book {
         let security = self.microfinance.secured.get(&loan_id)?;
         let amount = *security.pledges.get(&key)?;
         let cover = if security.is_owed {
-            let reported = self.reported_available_amount(loan_id, key.0, PartyRole::Owner(key.1));
+            let reported =
+                self.remote_party_available_amount(loan_id, key.0, SecurityProviderRole::Owner(key.1));
             reported.unwrap_or_else(|| self.microfinance.pledge_cover(key, amount)).min(amount)
         } else {
             Money::ZERO
@@ -288,7 +301,7 @@ impl Book {
             principal: loan.principal,
             overdue: loan.overdue,
             secured: held + pledged,
-            recognised: self.recognised_cover(&loan),
+            recognised: self.principal_exempt_from_provision(&loan),
             provision_relief: security.relief,
             guarantees: security.guarantees.keys().filter_map(|one| self.guarantee_view(id, *one)).collect(),
             pledges: security.pledges.keys().filter_map(|key| self.pledge_view(id, *key)).collect(),
@@ -302,7 +315,7 @@ impl Book {
         let (state, slot) = (&self.microfinance, self.accounts.slot_of(account_id)?);
         let own = (account_id, 0)..=(account_id, u128::MAX);
         let guarantees = state.guaranteed.range(own.clone());
-        let remote = state.remote.commitments_of(account_id, PartyRole::Guarantor);
+        let remote = state.remote.commitments_of(account_id, SecurityProviderRole::Guarantor);
         let mut guarantees: Vec<GuaranteeView> = (guarantees
             .filter_map(|(_, id)| self.guarantee_view(*id, account_id)))
         .chain(remote.map(|commitment| self.remote_guarantee_view(commitment)))

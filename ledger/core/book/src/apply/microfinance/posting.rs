@@ -16,7 +16,7 @@ use crate::transfer::{Transfer, TransferFlags};
 use fen_terms::Day;
 
 /// Totals below this value cannot overflow from any posting.
-pub(super) const SAFE_TOTAL_MAX: u128 = 1 << 120;
+pub(super) const OVERFLOW_SAFE_TOTAL_MAX: u128 = 1 << 120;
 
 /// The details of a posting other than its change to the control accounts.
 #[derive(Clone, Copy)]
@@ -32,18 +32,18 @@ pub(super) struct PostingDetails {
 
 impl Book {
     /// Returns whether an account's totals are too far from overflow for any loan posting to reach it.
-    pub(super) fn has_safe_totals(&self, slot: AccountSlot) -> bool {
+    pub(super) fn has_overflow_safe_totals(&self, slot: AccountSlot) -> bool {
         let account = self.accounts.get(slot);
         [account.debits_posted, account.debits_pending, account.credits_posted, account.credits_pending]
             .iter()
-            .all(|total| total.get() < SAFE_TOTAL_MAX)
+            .all(|total| total.get() < OVERFLOW_SAFE_TOTAL_MAX)
     }
 
     /// Returns the balance that is neither reserved nor held, treating the amount `released` as no longer held. The
     /// overdraft limit is not included, and a closed account has no free funds.
     pub(super) fn free_funds(&self, slot: AccountSlot, released: Money) -> Money {
         let account = self.accounts.get(slot);
-        if account.flags.contains(AccountFlags::CLOSED) || !self.has_safe_totals(slot) {
+        if account.flags.contains(AccountFlags::CLOSED) || !self.has_overflow_safe_totals(slot) {
             return Money::ZERO;
         }
         let held = self.purposes.get(slot).map_or(0, AccountRestrictions::total_held);
@@ -54,7 +54,7 @@ impl Book {
 
     /// Posts a change as one linked chain and returns the last timestamp used. The caller has checked that
     /// the customer's account can take it.
-    pub(super) fn post_to_product(
+    pub(super) fn post_to_control_accounts(
         &mut self,
         (product_id, loan_id): (ProductId, LoanId),
         change: &Position,
@@ -100,13 +100,16 @@ impl Book {
 
     /// Adjusts the posting of an ordinary loan's event for its provision relief. Returns the reduction of the
     /// relief, which [`Book::record_relief_reduction`] records once the event is posted.
-    pub(crate) fn adjust_for_relief(&self, id: LoanId, change: &mut Position) -> Money {
+    pub(crate) fn adjust_for_provision_relief(&self, id: LoanId, change: &mut Position) -> Money {
         let provision = || {
-            let posted =
-                self.loans.register.slot_of(id).map(|slot| self.loans.posted_state(slot, &self.accounts));
+            let posted = self
+                .loans
+                .register
+                .slot_of(id)
+                .map(|slot| self.loans.posted_position_and_accrual(slot, &self.accounts));
             posted.map_or(Money::ZERO, |(position, _)| -position[Role::Provision])
         };
-        self.microfinance.deduct_relief_from_release(id, change, &provision)
+        self.microfinance.reduce_provision_release_by_relief(id, change, &provision)
     }
 
     pub(crate) fn record_relief_reduction(
@@ -145,26 +148,27 @@ impl Book {
     ) -> Timestamp {
         let account = self.microfinance.account_mut(key.0);
         let loan = &mut account.loans[key.1];
-        let (woke_on, provision_before) = (loan.wakes_on, loan.provision);
+        let (woke_on, provision_before) = (loan.next_processing_day, loan.provision);
         change(loan);
         loan.update_fee_and_provision(
             details.day,
             &self.loans.product_at_version(loan.product_id, loan.product_version).classes,
         );
-        let (ids, wakes_on) = ((loan.product_id, loan.id), loan.wakes_on);
+        let (ids, next_processing_day) = ((loan.product_id, loan.id), loan.next_processing_day);
         let mut difference = loan.ledger_position().since(before);
         let repaid = details.external.map_or(Money::ZERO, |(_, amount)| amount.or_zero());
         account.update_repayment_intervals(details.after, repaid);
-        if wakes_on != woke_on {
+        if next_processing_day != woke_on {
             if let Some(day) = woke_on {
                 self.microfinance.calendar.remove(&(day, key));
             }
-            self.microfinance.calendar.extend(wakes_on.map(|day| (day, key)));
+            self.microfinance.calendar.extend(next_processing_day.map(|day| (day, key)));
         }
-        let relief =
-            self.microfinance.deduct_relief_from_release(ids.1, &mut difference, &|| provision_before);
+        let relief = self
+            .microfinance
+            .reduce_provision_release_by_relief(ids.1, &mut difference, &|| provision_before);
         self.microfinance.reduce_provision_relief(ids.1, relief);
-        let last = self.post_to_product(ids, &difference, details);
+        let last = self.post_to_control_accounts(ids, &difference, details);
         self.update_security(ids.1);
         last
     }

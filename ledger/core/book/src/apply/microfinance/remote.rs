@@ -8,7 +8,7 @@ use crate::agreement::command::{AgreementAction, AgreementOrder};
 use crate::book::Book;
 use crate::loan::order::LoanId;
 use crate::microfinance::remote::{
-    PartyCommitmentKey, PartyRole, SecurityLink, SecurityMessagePayload as Payload,
+    SecurityCommitmentKey, SecurityLink, SecurityMessagePayload as Payload, SecurityProviderRole,
 };
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus, SecurityMessage};
 use crate::prefetch::Prefetch;
@@ -31,7 +31,7 @@ impl Book {
     }
 
     /// Returns whether another shard has confirmed that it has an account.
-    pub(super) fn is_confirmed_remote(&self, account: AccountId) -> bool {
+    pub(super) fn is_confirmed_remote_account(&self, account: AccountId) -> bool {
         !self.is_local_account(account) && self.microfinance.remote.confirmed.contains(&account)
     }
 
@@ -50,10 +50,10 @@ impl Book {
                 self.microfinance.remote.confirmed.insert(*from);
             }
             Payload::Request(link, request) if (link.borrower, link.party) == (*from, to) => {
-                self.fulfil_request(*link, *request, context.0);
+                self.apply_security_request(*link, *request, context.0);
             }
             Payload::Report(link, report) if (link.party, link.borrower) == (*from, to) => {
-                self.receive_link_report(*link, *report, context);
+                self.receive_security_report(*link, *report, context);
             }
             Payload::Group(version, members) if members.first().is_none_or(|leader| leader == from) => {
                 let known = self.microfinance.remote.group_versions.entry(*from).or_default();
@@ -97,7 +97,7 @@ impl Book {
                     Ok(())
                 }))
             }
-            Payload::Request(link, _) => Payload::Report(*link, self.link_report(link)),
+            Payload::Request(link, _) => Payload::Report(*link, self.build_security_report(link)),
             Payload::Group(..) => Payload::GroupStored(self.group_version(*from)),
             Payload::Confirmed | Payload::Rejected(_) | Payload::Report(..) | Payload::GroupStored(_) => {
                 return Some(Vec::new());
@@ -110,46 +110,47 @@ impl Book {
     /// account.
     pub fn security_outbox(&self) -> Vec<AgreementOrder> {
         let remote = &self.microfinance.remote;
-        let requests = remote.unacknowledged.iter().filter_map(|link| self.request_message(link));
-        let groups = remote.outdated_members.iter().filter_map(|accounts| self.group_message(*accounts));
+        let requests = remote.unacknowledged.iter().filter_map(|link| self.security_request_message(link));
+        let groups =
+            remote.outdated_members.iter().filter_map(|accounts| self.group_membership_message(*accounts));
         requests
             .chain(groups)
-            .chain(remote.revalued.iter().filter_map(|key| self.report_message(key)))
+            .chain(remote.revalued.iter().filter_map(|key| self.security_report_message(key)))
             .collect()
     }
 
     /// Returns the part of the outbox that an operation on an account and a loan can have added.
     fn outbox_for_account_and_loan(&self, account: AccountId, loan_id: LoanId) -> Vec<AgreementOrder> {
         let remote = &self.microfinance.remote;
-        let links = remote.unacknowledged.range(SecurityLink::lowest_for_loan(loan_id)..);
+        let links = remote.unacknowledged.range(SecurityLink::first_key_for_loan(loan_id)..);
         let links = links.take_while(|link| link.loan_id == loan_id);
         let members = remote.outdated_members.range((account, AccountId::ZERO)..);
         let members = members.take_while(|(leader, _)| *leader == account);
-        let pledges = remote.revalued.range((account, PartyRole::Guarantor, 0)..);
+        let pledges = remote.revalued.range((account, SecurityProviderRole::Guarantor, 0)..);
         let pledges = pledges.take_while(|(owner, ..)| *owner == account);
-        (links.filter_map(|link| self.request_message(link)))
-            .chain(members.filter_map(|accounts| self.group_message(*accounts)))
-            .chain(pledges.filter_map(|key| self.report_message(key)))
+        (links.filter_map(|link| self.security_request_message(link)))
+            .chain(members.filter_map(|accounts| self.group_membership_message(*accounts)))
+            .chain(pledges.filter_map(|key| self.security_report_message(key)))
             .collect()
     }
 
     // After a split, both books have a copy of the outbox. Each sends only the messages of its own customers.
 
-    fn request_message(&self, link: &SecurityLink) -> Option<AgreementOrder> {
-        let payload = Payload::Request(*link, self.microfinance.remote.link_state(link).request);
+    fn security_request_message(&self, link: &SecurityLink) -> Option<AgreementOrder> {
+        let payload = Payload::Request(*link, self.microfinance.remote.security_link_state(link).request);
         self.is_local_account(link.borrower)
             .then(|| message_delivery_operation(link.borrower, link.party, payload))
     }
 
-    fn group_message(&self, (leader, member): (AccountId, AccountId)) -> Option<AgreementOrder> {
+    fn group_membership_message(&self, (leader, member): (AccountId, AccountId)) -> Option<AgreementOrder> {
         let payload =
             Payload::Group(self.group_version(leader), self.microfinance.group_members_of(leader).to_vec());
         self.is_local_account(leader).then(|| message_delivery_operation(leader, member, payload))
     }
 
-    fn report_message(&self, key: &PartyCommitmentKey) -> Option<AgreementOrder> {
+    fn security_report_message(&self, key: &SecurityCommitmentKey) -> Option<AgreementOrder> {
         let link = self.microfinance.remote.commitments.get(key)?.link;
-        let payload = Payload::Report(link, self.link_report(&link));
+        let payload = Payload::Report(link, self.build_security_report(&link));
         self.is_local_account(link.party)
             .then(|| message_delivery_operation(link.party, link.borrower, payload))
     }

@@ -12,7 +12,7 @@
 //! **Invariant.** Later members of a linked chain are planned against a balance that never exceeds the actual
 //! balance after posting, so a chain cannot spend the part of a sale that repays a loan.
 
-use super::posting::{PostingDetails, SAFE_TOTAL_MAX};
+use super::posting::{OVERFLOW_SAFE_TOTAL_MAX, PostingDetails};
 use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::clearing::{Step, is_clearing, step_id};
@@ -40,7 +40,7 @@ const _: () = assert!(TIMESTAMPS_PER_SALE == 8, "the two constants must be equal
 const REFUND_TIMESTAMP_COUNT: u64 = 3;
 
 /// The flags that an exact reversal cannot have.
-const INEXACT_REVERSAL_FLAGS: TransferFlags = TransferFlags::PENDING
+const FLAGS_EXCLUDING_EXACT_REVERSAL: TransferFlags = TransferFlags::PENDING
     .with(TransferFlags::POST_PENDING_TRANSFER)
     .with(TransferFlags::VOID_PENDING_TRANSFER)
     .with(TransferFlags::BALANCING_DEBIT)
@@ -88,7 +88,9 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
             overlay.record_takings_repayment(book, plan.debit, -refund.amount);
         }
         B::preview(overlay, book, plan);
-        let is_safe = || book.has_safe_totals(plan.credit) && plan.record.amount.get() < SAFE_TOTAL_MAX;
+        let is_safe = || {
+            book.has_overflow_safe_totals(plan.credit) && plan.record.amount.get() < OVERFLOW_SAFE_TOTAL_MAX
+        };
         let Some(account) =
             book.microfinance.find_takings_account(plan.credit).filter(|_| is_posted(plan) && is_safe())
         else {
@@ -96,7 +98,8 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         };
         let (planned, may_reopen) = overlay.planned_takings_repayment(plan.credit);
         let loans = account.loans.iter().filter(|loan| may_reopen || loan.amount_owed().is_positive());
-        let share = loans.map(|loan| loan.share_of_credit(&plan.record)).max().unwrap_or_default();
+        let share =
+            loans.map(|loan| loan.loan_share_of_incoming_transfer(&plan.record)).max().unwrap_or_default();
         // After a refund in the chain, any of the loans may be owed again.
         let repayment =
             if may_reopen { share } else { share.min((account.total_owed() - planned).or_zero()) };
@@ -115,7 +118,7 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         let output = B::post(book, plan);
         if plan.record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             if book.microfinance.find_takings_account(plan.debit).is_some() {
-                book.end_refund_in_flight(plan);
+                book.resolve_in_flight_refund(plan);
             }
         } else if book.microfinance.find_takings_account(plan.credit).is_some() && is_posted(plan) {
             book.repay_from_sale(plan);
@@ -148,7 +151,7 @@ fn plan_sale_reversal_refund(
     let (book, payment) = (view.book, reversed_payment_id(transfer)?);
     let slot = book.accounts.slot_of(transfer.debit_account_id)?;
     let account = book.microfinance.find_takings_account(slot)?;
-    if transfer.flags.intersects(INEXACT_REVERSAL_FLAGS) || !book.has_safe_totals(slot) {
+    if transfer.flags.intersects(FLAGS_EXCLUDING_EXACT_REVERSAL) || !book.has_overflow_safe_totals(slot) {
         return None;
     }
     let (timestamp, chain) = (Timestamp::ZERO, Timestamp::ZERO);
@@ -212,7 +215,7 @@ impl Book {
             return;
         };
         let loan = self.microfinance.loan((slot, index));
-        let amount = loan.share_of_credit(sale).min(loan.amount_owed());
+        let amount = loan.loan_share_of_incoming_transfer(sale).min(loan.amount_owed());
         // A sale that was reserved on another shard and posted later is reversed under the id of its post, which
         // only the payer's shard knows.
         let is_unidentified =
@@ -225,7 +228,7 @@ impl Book {
     /// refund that would reverse this repayment.
     fn post_sale_share(&mut self, slot: AccountSlot, share: SaleReversalRefund, after: Timestamp) {
         let (amount, day) = (share.amount, self.loans.today());
-        if !amount.is_positive() || !self.has_safe_totals(slot) {
+        if !amount.is_positive() || !self.has_overflow_safe_totals(slot) {
             return;
         }
         let details = PostingDetails { external: Some((slot, amount)), code: TAKINGS_SHARE_CODE, day, after };
@@ -260,7 +263,7 @@ impl Book {
     /// Handles another shard's decision on a payment. If it rejects a reversal, the sale stands and repays the
     /// loan again.
     #[cold]
-    fn end_refund_in_flight(&mut self, plan: &TransferPlan) {
+    fn resolve_in_flight_refund(&mut self, plan: &TransferPlan) {
         if matches!(plan.effect, BalanceEffect::Reserve(_)) {
             return;
         }

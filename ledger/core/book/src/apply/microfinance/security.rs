@@ -10,7 +10,7 @@ use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
 use crate::loan::register::customer_id_of;
 use crate::loan::status::LoanStatus;
-use crate::microfinance::remote::{PartyRole, SecurityLink};
+use crate::microfinance::remote::{SecurityLink, SecurityProviderRole};
 use crate::microfinance::security::{
     Collateral, CollateralKey, Guarantee, LoanSecurity, RETAINED_VALUATIONS_MAX, SECURITIES_PER_LOAN_MAX,
 };
@@ -22,7 +22,7 @@ use std::collections::BTreeSet;
 
 impl Book {
     /// Finds a loan of either kind that belongs to an account.
-    pub(super) fn loan_to_secure(
+    pub(super) fn find_securable_loan(
         &self,
         (account, id): (AccountId, LoanId),
     ) -> Result<SecuredLoanSummary, AgreementStatus> {
@@ -64,13 +64,13 @@ impl Book {
         let items: Vec<CollateralKey> = items.collect();
         let links = security.links(id);
         for item in items {
-            self.schedule_relief_for_item(item);
+            self.schedule_relief_for_collateral(item);
         }
         for (guarantor, change) in changes {
             self.adjust_guarantee_hold(guarantor, id, change);
         }
         for link in links {
-            self.sync_remote_link(link);
+            self.sync_remote_security_link(link);
         }
         self.schedule_provision_relief(id, self.next_business_date());
     }
@@ -84,17 +84,17 @@ impl Book {
     #[inline]
     pub(crate) fn schedule_provision_relief(&mut self, id: LoanId, day: Day) {
         if self.microfinance.secured.contains_key(&id) {
-            self.microfinance.stale.insert((day, id));
+            self.microfinance.relief_recalculations.insert((day, id));
         }
     }
 
-    pub(super) fn schedule_relief_for_item(&mut self, key: CollateralKey) {
+    pub(super) fn schedule_relief_for_collateral(&mut self, key: CollateralKey) {
         if self.is_local_account(key.0) {
-            self.microfinance.remote.queue_cover_reports(key);
+            self.microfinance.remote.queue_collateral_cover_reports(key);
         }
         let day = self.next_business_date();
         let loans = self.microfinance.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
-        self.microfinance.stale.extend(loans.map(|id| (day, *id)));
+        self.microfinance.relief_recalculations.extend(loans.map(|id| (day, *id)));
     }
 
     /// Changes a guarantee's hold by a difference, so that a part that the bank released stays released. Does
@@ -159,15 +159,19 @@ impl Book {
         guarantor: AccountId,
         amount: Amount,
     ) -> OperationResult {
-        let (loan, amount) = (self.loan_to_secure(ids)?, require_positive(amount)?);
+        let (loan, amount) = (self.find_securable_loan(ids)?, require_positive(amount)?);
         let guarantees = self.microfinance.secured.get(&loan.id).map(|security| &security.guarantees);
         if let Some(existing) = guarantees.and_then(|guarantees| guarantees.get(&guarantor)) {
             require(existing.amount == amount, Status::SecurityHasDifferentAmount)?;
             return Err(AgreementStatus::Exists);
         }
         require(loan.debt.is_positive(), Status::NothingOwed)?;
-        if !self.is_confirmed_remote(guarantor) {
-            self.check_guarantor(&loan.security_link(guarantor, PartyRole::Guarantor), loan.ledger, amount)?;
+        if !self.is_confirmed_remote_account(guarantor) {
+            self.check_guarantor(
+                &loan.security_link(guarantor, SecurityProviderRole::Guarantor),
+                loan.ledger,
+                amount,
+            )?;
         }
         require(
             guarantees.is_none_or(|guarantees| guarantees.len() < SECURITIES_PER_LOAN_MAX),
@@ -186,13 +190,13 @@ impl Book {
         ids: (AccountId, LoanId),
         guarantor: AccountId,
     ) -> OperationResult {
-        let loan = self.loan_to_secure(ids)?;
+        let loan = self.find_securable_loan(ids)?;
         let security = self.microfinance.secured.get_mut(&loan.id);
         let guarantee = security.and_then(|security| security.guarantees.remove(&guarantor));
         let guarantee = guarantee.ok_or(Status::GuaranteeNotFound)?;
         self.microfinance.guaranteed.remove(&(guarantor, loan.id));
         self.adjust_guarantee_hold(guarantor, loan.id, -guarantee.held);
-        self.sync_remote_link(loan.security_link(guarantor, PartyRole::Guarantor));
+        self.sync_remote_security_link(loan.security_link(guarantor, SecurityProviderRole::Guarantor));
         self.update_security(loan.id);
         Ok(())
     }
@@ -217,7 +221,7 @@ impl Book {
             valuations.remove(0);
         }
         valuations.push((today, value));
-        self.schedule_relief_for_item(key);
+        self.schedule_relief_for_collateral(key);
         Ok(())
     }
 
@@ -227,14 +231,14 @@ impl Book {
         key: CollateralKey,
         amount: Amount,
     ) -> OperationResult {
-        let (loan, amount) = (self.loan_to_secure(ids)?, require_positive(amount)?);
+        let (loan, amount) = (self.find_securable_loan(ids)?, require_positive(amount)?);
         let pledges = self.microfinance.secured.get(&loan.id).map(|security| &security.pledges);
         if let Some(existing) = pledges.and_then(|pledges| pledges.get(&key)) {
             require(*existing == amount, Status::SecurityHasDifferentAmount)?;
             return Err(AgreementStatus::Exists);
         }
         require(loan.debt.is_positive(), Status::NothingOwed)?;
-        if !self.is_confirmed_remote(key.0) {
+        if !self.is_confirmed_remote_account(key.0) {
             self.check_collateral_item(key, loan.ledger, amount)?;
         }
         require(
@@ -254,14 +258,14 @@ impl Book {
         ids: (AccountId, LoanId),
         key: CollateralKey,
     ) -> OperationResult {
-        let loan = self.loan_to_secure(ids)?;
+        let loan = self.find_securable_loan(ids)?;
         let security = self.microfinance.secured.get_mut(&loan.id);
         security.and_then(|security| security.pledges.remove(&key)).ok_or(Status::PledgeNotFound)?;
-        self.schedule_relief_for_item(key);
+        self.schedule_relief_for_collateral(key);
         if let Some(item) = self.microfinance.collateral.get_mut(&key) {
             item.loans.remove(&loan.id);
         }
-        self.sync_remote_link(loan.security_link(key.0, PartyRole::Owner(key.1)));
+        self.sync_remote_security_link(loan.security_link(key.0, SecurityProviderRole::Owner(key.1)));
         self.schedule_provision_relief(loan.id, self.next_business_date());
         Ok(())
     }
@@ -279,7 +283,7 @@ impl Book {
         let day = self.next_business_date();
         let loans = self.microfinance.secured.iter();
         let loans = loans.filter(|(_, security)| security.is_owed && security.product_id == product_id);
-        self.microfinance.stale.extend(loans.map(|(id, _)| (day, *id)));
+        self.microfinance.relief_recalculations.extend(loans.map(|(id, _)| (day, *id)));
         Ok(())
     }
 }

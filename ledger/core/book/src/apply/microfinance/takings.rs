@@ -39,7 +39,7 @@ impl Book {
         require(!is_closed, AgreementStatus::AccountAlreadyClosed)?;
         let is_eligible = home(id) != Home::Everywhere
             && !flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
-            && self.has_safe_totals(slot);
+            && self.has_overflow_safe_totals(slot);
         require(is_eligible, Status::AccountNotEligible).map(|()| slot)
     }
 
@@ -176,7 +176,7 @@ impl Book {
             {
                 return Err(AgreementStatus::Payment(status));
             }
-            self.count_operation_payment(
+            self.count_operation_as_spending(
                 (key.0, payee),
                 voluntary,
                 Timestamp::new(after.get().saturating_add(1)),

@@ -31,7 +31,7 @@ use fen_terms::Day;
 use sha2::{Digest, Sha256};
 
 /// The number of timestamps that count as one unit of the day-end budget.
-const TIMESTAMPS_PER_BUDGET_UNIT: u64 = 64;
+const TIMESTAMPS_PER_DAY_END_WORK_UNIT: u64 = 64;
 
 /// A payment for one part of a claim.
 struct ClaimPartPayment {
@@ -129,8 +129,8 @@ impl Book {
             } else {
                 None
             };
-            self.receivables.set_wake_day(claim_index, next.and_then(|next| next.plus_days(1)));
-            let timestamps = timestamp.get().saturating_sub(before.get()) / TIMESTAMPS_PER_BUDGET_UNIT;
+            self.receivables.schedule_processing_day(claim_index, next.and_then(|next| next.plus_days(1)));
+            let timestamps = timestamp.get().saturating_sub(before.get()) / TIMESTAMPS_PER_DAY_END_WORK_UNIT;
             used = used.saturating_add(1).saturating_add(usize::try_from(timestamps).unwrap_or(usize::MAX));
         }
         let has_ordered = self.receivables.in_flight_count() > in_flight;
@@ -159,7 +159,7 @@ impl Book {
             terms: claim.late_terms(),
             days: u32::try_from(day_from_number(claim.due_on).days_until(on)).unwrap_or(0),
         };
-        let payable = late.affordable_amount(self.claim_payment_capacity(&claim), total);
+        let payable = late.affordable_amount(self.debtor_funds_for_claim(&claim), total);
         // Each share is the difference between two cumulative amounts, so nothing is lost to rounding.
         let cumulative_share = |sum: u128| payable.saturating_mul(sum).checked_div(total).unwrap_or(0);
         let mut before = 0_u128;
@@ -269,26 +269,28 @@ impl Book {
 
     /// Returns how much a debtor can pay towards a claim. Funds that were on hold when the claim was
     /// confirmed are excluded while the hold lasts.
-    fn claim_payment_capacity(&self, claim: &Claim) -> u128 {
+    fn debtor_funds_for_claim(&self, claim: &Claim) -> u128 {
         let payable_max = self.collectable_amount_max(claim.debtor);
         let slot = self.accounts.slot_of(claim.debtor).filter(|_| claim.amount_on_hold() > 0);
         let held = slot.and_then(|slot| self.purposes.get(slot)).map_or(0, AccountRestrictions::total_held);
         let (Some(slot), true) = (slot, held > 0) else { return payable_max };
         let free = available_balance(self.accounts.get(slot))
             .saturating_sub_unsigned(held.min(u128::from(claim.amount_on_hold())));
-        payable_max
-            .min(u128::try_from(free).unwrap_or(0).saturating_sub(self.dues_in_flight_from(claim.debtor)))
+        payable_max.min(
+            u128::try_from(free).unwrap_or(0).saturating_sub(self.in_flight_amount_due_from(claim.debtor)),
+        )
     }
 
     /// Returns the maximum amount by which an account can be debited. For an account on another shard, returns
     /// `u128::MAX`, so that the full amount due is requested.
     fn collectable_amount_max(&self, account: AccountId) -> u128 {
-        let capacity = |slot| self.debit_amount_max(slot).saturating_sub(self.dues_in_flight_from(account));
+        let capacity =
+            |slot| self.debit_amount_max(slot).saturating_sub(self.in_flight_amount_due_from(account));
         self.accounts.slot_of(account).map_or(u128::MAX, capacity)
     }
 
     /// Returns the amount due that an account has been ordered to pay to other shards but has not paid yet.
-    fn dues_in_flight_from(&self, payer: AccountId) -> u128 {
+    fn in_flight_amount_due_from(&self, payer: AccountId) -> u128 {
         let in_flight = self.receivables.in_flight_assignments();
         let ordered =
             in_flight.filter(|payment| payment.to == payer && payment.has_state_flag(FLAG_VALUE_DATED));

@@ -37,7 +37,7 @@ impl Book {
     }
 
     /// Returns the reason why the customer may not commit to this amount: they could not pay it now.
-    pub(super) fn check_commitment(
+    pub(super) fn check_payment_commitment(
         &self,
         (slot, payee): (AccountSlot, AccountId),
         amount: Amount,
@@ -64,7 +64,7 @@ impl Book {
         timestamp: Timestamp,
     ) {
         if self.is_restricted(commitment.0) {
-            self.count_operation_payment(commitment, amount, timestamp);
+            self.count_operation_as_spending(commitment, amount, timestamp);
         }
     }
 
@@ -88,7 +88,9 @@ impl Book {
             return Some(CreateTransferStatus::ExceedsHolds);
         }
         let is_commitment = request.with_recourse;
-        is_commitment.then(|| self.check_commitment((slot, request.to), request.amount, context)).flatten()
+        is_commitment
+            .then(|| self.check_payment_commitment((slot, request.to), request.amount, context))
+            .flatten()
     }
 
     /// Counts the recourse liability of a holder who has transferred a part.
@@ -101,7 +103,7 @@ impl Book {
 
     /// Sells a part unless its holder may not transfer it. Reversing a sale does not count as a payment by
     /// anyone.
-    pub(super) fn sell_if_allowed(
+    pub(super) fn sell_claim_part_if_allowed(
         &mut self,
         claim_index: u32,
         request: &Passing,

@@ -4,7 +4,7 @@ use crate::account::{Account, AccountFlags};
 use crate::bank_ids::{LOW_64_BITS_MASK, bank_generated_transfer_id};
 use crate::book::Book;
 use crate::command_batch::{AccountBatch, InternalTransferBatch, run};
-use crate::loan::day_end::PRODUCTS_PER_UNIT;
+use crate::loan::day_end::PRODUCT_ACCRUALS_PER_WORK_UNIT;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Amount, Code, LedgerCode, Timestamp};
 use crate::receivables::{DISCOUNT_CODE, DISCOUNT_INCOME_CODE, discount_income};
@@ -43,7 +43,7 @@ impl Book {
             // A posting needs a timestamp for itself and for each account that it opens. If they are not
             // available, it is included in the next day's.
             if last.get().saturating_sub(timestamp.get())
-                < self.moved_holder_account(*holder).map_or(2, |_| 3)
+                < self.holder_account_moved_by_split(*holder).map_or(2, |_| 3)
             {
                 break;
             }
@@ -51,11 +51,11 @@ impl Book {
                 self.receivables.mark_discount_posted(*holder, day);
             }
         }
-        due.len() / PRODUCTS_PER_UNIT
+        due.len() / PRODUCT_ACCRUALS_PER_WORK_UNIT
     }
 
     /// Returns an account of the bank that a split has moved to another shard, if it still earns discounts here.
-    pub(super) fn moved_holder_account(&self, holder: AccountId) -> Option<Account> {
+    pub(super) fn holder_account_moved_by_split(&self, holder: AccountId) -> Option<Account> {
         if self.accounts.serves(holder) || !self.behaviour().accrues_discounts_across_splits() {
             return None;
         }
@@ -72,9 +72,9 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> bool {
-        if let Some(Account { ledger, code, .. }) = self.moved_holder_account(holder) {
+        if let Some(Account { ledger, code, .. }) = self.holder_account_moved_by_split(holder) {
             holder = accrued_discount_account(ledger, code);
-            self.open_if_missing(
+            self.open_account_if_missing(
                 Account { id: holder, ledger, code, ..Account::default() },
                 timestamp,
                 prefetch,
@@ -83,7 +83,11 @@ impl Book {
         let Some(slot) = self.accounts.slot_of(holder) else { return false };
         let ledger = self.accounts.get(slot).ledger;
         let (income, code) = (discount_income(ledger), Code::new(DISCOUNT_INCOME_CODE));
-        self.open_if_missing(Account { id: income, ledger, code, ..Account::default() }, timestamp, prefetch);
+        self.open_account_if_missing(
+            Account { id: income, ledger, code, ..Account::default() },
+            timestamp,
+            prefetch,
+        );
         *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
         let (debit, credit) = if amount > 0 { (holder, income) } else { (income, holder) };
         let transfer = Transfer {
@@ -99,7 +103,7 @@ impl Book {
         outcomes.first().is_some_and(|outcome| outcome.status == CreateTransferStatus::Created)
     }
 
-    fn open_if_missing(&mut self, account: Account, timestamp: &mut Timestamp, prefetch: &Prefetch) {
+    fn open_account_if_missing(&mut self, account: Account, timestamp: &mut Timestamp, prefetch: &Prefetch) {
         if self.accounts.slot_of(account.id).is_none() {
             *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
             run::<AccountBatch>(self, &[account], *timestamp, prefetch);

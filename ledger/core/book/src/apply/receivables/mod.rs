@@ -15,7 +15,8 @@ use crate::receivables::order::{LateTerms, Passing, ReceivableAction, Receivable
 use crate::receivables::register::{ClaimPartFilter, day_from_number};
 use crate::receivables::status::ReceivableStatus as Status;
 use crate::receivables::tables::{
-    Assignment, Claim, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE, Hand, NO_WAKE_DAY,
+    Assignment, Claim, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE, Hand,
+    NO_PROCESSING_DAY,
 };
 use crate::receivables::{AMOUNT_MAX, PARTS_MAX};
 use crate::reversal::reversed_payment_id;
@@ -79,7 +80,12 @@ impl Book {
             ReceivableAction::Sell { passing, price } => {
                 match self.plan_assignment((debtor, id), passing, Some(*price), timestamp) {
                     Ok(claim_index) => {
-                        return self.sell_if_allowed(claim_index, passing, *price, (timestamp, prefetch));
+                        return self.sell_claim_part_if_allowed(
+                            claim_index,
+                            passing,
+                            *price,
+                            (timestamp, prefetch),
+                        );
                     }
                     Err(status) => status,
                 }
@@ -152,7 +158,8 @@ impl Book {
             Err(status) => return AgreementStatus::Receivable(status),
         };
         let promise = (slot, request.supplier);
-        if let Some(rejection) = self.check_commitment(promise, request.amount, (timestamp, prefetch)) {
+        if let Some(rejection) = self.check_payment_commitment(promise, request.amount, (timestamp, prefetch))
+        {
             return AgreementStatus::Payment(rejection);
         }
         let held =
@@ -167,7 +174,7 @@ impl Book {
             ledger,
             due_on: request.due_on.number(),
             confirmed_on: on,
-            wakes_on: request.due_on.plus_days(1).map_or(NO_WAKE_DAY, Day::number),
+            next_processing_day: request.due_on.plus_days(1).map_or(NO_PROCESSING_DAY, Day::number),
             penalty_rate: request.late.penalty_rate,
             product: request.late.product_id,
             ..Claim::default()
@@ -355,8 +362,9 @@ impl Book {
             return;
         }
         let existing = *self.receivables.assignment_at(assignment);
-        let is_bank = [existing.from, existing.to]
-            .map(|account| self.is_bank_account(account) || self.moved_holder_account(account).is_some());
+        let is_bank = [existing.from, existing.to].map(|account| {
+            self.is_bank_account(account) || self.holder_account_moved_by_split(account).is_some()
+        });
         if existing.kind() == Some(Hand::Sold) && is_bank[1] {
             self.receivables.mark_bought_by_bank(assignment);
         }
@@ -460,7 +468,7 @@ impl Book {
         {
             // Two gateways paid concurrently, and the one that received a rejection reported first. The part
             // was paid for, so it belongs to the buyer.
-            self.receivables.mark_delivered_late(assignment_index);
+            self.receivables.clear_payment_rejected_flag(assignment_index);
             self.reserve_claim_parts(assignment_index, None);
             self.complete_assignment(assignment_index, true);
             self.update_discounts(assignment_index);

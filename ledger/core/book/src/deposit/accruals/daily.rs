@@ -15,11 +15,11 @@ pub(crate) struct TermsCache<'a> {
 }
 
 impl TermsCache<'_> {
-    /// A cached [`Deposits::terms_for_key`]. For a group and an opening day, these are the terms of a single
+    /// A cached [`Deposits::terms_for_accrual_key`]. For a group and an opening day, these are the terms of a single
     /// deposit.
     pub(crate) fn get(&mut self, key: AccrualKey) -> &DepositTerms {
         let last = self.last.take().filter(|(cached_key, _)| *cached_key == key);
-        &self.last.insert(last.unwrap_or_else(|| (key, self.deposits.terms_for_key(key)))).1
+        &self.last.insert(last.unwrap_or_else(|| (key, self.deposits.terms_for_accrual_key(key)))).1
     }
 }
 
@@ -50,7 +50,7 @@ impl Deposits {
     }
 
     /// Returns the terms under which the deposits with this key accrue.
-    pub(crate) fn terms_for_key(&self, (group, opened_on): AccrualKey) -> Cow<'_, DepositTerms> {
+    pub(crate) fn terms_for_accrual_key(&self, (group, opened_on): AccrualKey) -> Cow<'_, DepositTerms> {
         let terms = &self.accrual_product(group).terms;
         if opened_on == STANDARD_RATES_KEY {
             Cow::Borrowed(terms)
@@ -84,9 +84,10 @@ impl Deposits {
             self.accruals.groups.keys().filter(|key| is_expired(key)).copied().collect();
         for key in expired {
             for index in self.accruals.groups.remove(&key).map(|totals| totals.members).unwrap_or_default() {
-                let is_member = self.accruals.is_included(index) && self.record(index).opened_on == key.1;
+                let is_member =
+                    self.accruals.is_in_accrual_totals(index) && self.record(index).opened_on == key.1;
                 if is_member && self.accrual_group_of(index) == key.0 {
-                    self.accruals.set_included(index, false);
+                    self.accruals.set_in_accrual_totals(index, false);
                     self.accruals.enqueue(index);
                 }
             }
@@ -110,12 +111,12 @@ impl Deposits {
     }
 
     /// Requeues all deposits of a group.
-    pub(crate) fn requeue_group(&mut self, group: u32) {
+    pub(crate) fn requeue_accrual_group(&mut self, group: u32) {
         let indices = (0..u32::try_from(self.records.len()).unwrap_or(u32::MAX))
-            .filter(|index| self.accruals.is_included(*index));
+            .filter(|index| self.accruals.is_in_accrual_totals(*index));
         let indices: Vec<u32> = indices.filter(|index| self.accrual_group_of(*index) == group).collect();
         for index in indices {
-            self.accruals.set_included(index, false);
+            self.accruals.set_in_accrual_totals(index, false);
             self.accruals.enqueue(index);
         }
         self.accruals.groups.retain(|(other, _), _| *other != group);
@@ -127,7 +128,7 @@ impl Deposits {
         let Some((_, current)) = self.current_product_version(product.id) else { return };
         if !(Accruing { terms: &current.terms }).is_unaffected_by(&product.terms, today) {
             let group = self.first_savings_version(product.id);
-            self.requeue_group(group);
+            self.requeue_accrual_group(group);
         }
     }
 }

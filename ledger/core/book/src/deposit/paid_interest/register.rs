@@ -47,25 +47,25 @@ impl Deposits {
 
     /// Returns the part of a balance that is non-earning interest.
     pub(in crate::deposit) fn non_earning_interest(&self, index: u32, balance: i128) -> i128 {
-        let value_dated_balance = balance.saturating_sub(self.details.future_valued_amount(index));
+        let value_dated_balance = balance.saturating_sub(self.details.future_dated_amount(index));
         self.value_days
             .non_earning_amount(index, value_dated_balance)
-            .unwrap_or_else(|| self.record(index).idle)
+            .unwrap_or_else(|| self.record(index).non_earning_interest)
     }
 
     /// Updates the non-earning interest in the deposit's record.
     pub(crate) fn refresh_non_earning_interest(&mut self, index: u32, balance: i128) {
-        let idle = self.non_earning_interest(index, balance);
-        if idle != self.record(index).idle {
-            self.record_mut(index).idle = idle;
+        let non_earning_interest = self.non_earning_interest(index, balance);
+        if non_earning_interest != self.record(index).non_earning_interest {
+            self.record_mut(index).non_earning_interest = non_earning_interest;
         }
     }
 
     /// Updates the record before a balance change, and completes the previous day if it has ended.
-    pub(in crate::deposit) fn begin_value_day(&mut self, index: u32, balance: i128, today: Day) {
+    pub(in crate::deposit) fn prepare_for_balance_change(&mut self, index: u32, balance: i128, today: Day) {
         self.refresh_non_earning_interest(index, balance);
         if self.value_days.has_day_ended(index, today) {
-            let value_dated_balance = balance.saturating_sub(self.details.future_valued_amount(index));
+            let value_dated_balance = balance.saturating_sub(self.details.future_dated_amount(index));
             self.update_paid_interest(index, |paid| paid.advance_to_day(today, value_dated_balance));
         }
     }

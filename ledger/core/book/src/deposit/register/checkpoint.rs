@@ -87,7 +87,7 @@ impl Deposits {
         });
         writer.list(&extended, |writer, (position, product)| {
             writer.u32(to_u32(*position));
-            writer.extended_product_fields(product);
+            writer.write_extended_product_fields(product);
         });
         self.sweeps.write(writer);
         if has_details {
@@ -112,7 +112,7 @@ impl Deposits {
         let versions = &mut self.versions;
         reader.list(PRODUCTS_MAX, |reader| {
             let position = to_usize(reader.u32()?);
-            let product = reader.extended_fields(versions.get(position)?.clone())?;
+            let product = reader.read_extended_product_fields(versions.get(position)?.clone())?;
             versions[position] = product;
             Some(())
         })?;

@@ -21,12 +21,12 @@ impl LoanLifecycle<'_> {
 
     /// Returns the grace counted in instalments. A bullet loan's grace counts periods within its single
     /// instalment and is already part of the plan.
-    pub(in crate::loan) fn grace_of_instalments(&self) -> Grace {
+    pub(in crate::loan) fn grace_in_instalments(&self) -> Grace {
         if is_bullet_since_v5(self.contract) { Grace::default() } else { self.terms.grace }
     }
 
     /// Returns one span per instalment. A bullet loan's last span covers all remaining periods.
-    pub(in crate::loan) fn spans_of_instalments(
+    pub(in crate::loan) fn instalment_interest_spans(
         &self,
         mut spans: Vec<Span>,
         instalments: usize,

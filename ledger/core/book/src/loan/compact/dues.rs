@@ -1,13 +1,13 @@
 //! The due dates and amounts of a compact loan, for collections and portfolio reports.
 
-use super::{CompactLoan, CompactLoanState, CompactTerms};
+use super::{CompactLoan, CompactLoanState, CompactLoanTerms};
 use crate::loan::money::Money;
 use fen_terms::Day;
 
 impl CompactLoanState {
     /// Returns the due date of the oldest unsettled instalment, without calculating any instalment.
     #[inline]
-    pub(crate) fn first_unpaid_on(&self, terms: &CompactTerms) -> Option<Day> {
+    pub(crate) fn oldest_unpaid_due_date(&self, terms: &CompactLoanTerms) -> Option<Day> {
         if usize::from(self.settled) >= terms.plain.row_count() {
             return None;
         }

@@ -15,7 +15,7 @@ use fen_terms::{DayCount, Instalment, Plain, RateBasis, Rounding, Terms, TickRat
 
 /// Upper bound on the numerator and denominator of the penalty rate, so that no multiplication overflows 128
 /// bits.
-const RATE_FACTOR_MAX: u128 = 1 << 60;
+const PENALTY_RATE_COMPONENT_MAX: u128 = 1 << 60;
 
 /// The maximum principal, in minor units. Multiplied by the days of three centuries, it still fits in 64
 /// bits.
@@ -30,7 +30,7 @@ pub(super) struct PenaltyRate {
 
 /// The parameters that all compact loans of one contract share.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct CompactTerms {
+pub(crate) struct CompactLoanTerms {
     pub(super) plain: Plain,
     pub(super) penalty_rate: Option<PenaltyRate>,
     pub(super) rounding: Rounding,
@@ -42,7 +42,7 @@ pub(crate) struct CompactTerms {
     pub(super) write_off_days: Option<u16>,
 }
 
-impl CompactTerms {
+impl CompactLoanTerms {
     /// Returns the compact parameters of a contract, or `None` if it uses a feature that requires replaying the events.
     pub(crate) fn from_contract(contract: &Contract, product: &Product) -> Option<Self> {
         // The ignored fields affect only whether a loan is granted, or events that always cause a full replay.
@@ -225,6 +225,6 @@ fn daily_penalty_rate(contract: &Contract) -> Option<Option<PenaltyRate>> {
         .checked_mul(u128::from(multiple.denominator()))?
         .checked_mul(100)?
         .checked_mul(year_days)?;
-    let fits = numerator < RATE_FACTOR_MAX && denominator < RATE_FACTOR_MAX;
+    let fits = numerator < PENALTY_RATE_COMPONENT_MAX && denominator < PENALTY_RATE_COMPONENT_MAX;
     fits.then_some(Some(PenaltyRate { numerator, denominator }))
 }

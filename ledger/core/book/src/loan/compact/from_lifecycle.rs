@@ -4,7 +4,7 @@
 //! have produced the same result, the compact record represents the loan again. Every field of the folded
 //! state and its rows is destructured here, so that a new field cannot be overlooked.
 
-use super::eligibility::{COMPACT_PRINCIPAL_MAX, CompactTerms, PenaltyRate};
+use super::eligibility::{COMPACT_PRINCIPAL_MAX, CompactLoanTerms, PenaltyRate};
 use super::{CompactLoanState, interest_of, principal_days, principal_of};
 use crate::loan::accrual;
 use crate::loan::concession::ForgivenDebt;
@@ -22,7 +22,7 @@ impl CompactLoanState {
     /// Returns the compact state of an expanded loan as of a day, or `None` if it cannot be represented.
     pub(crate) fn from_lifecycle(
         lifecycle: &LoanLifecycle<'_>,
-        compact_terms: &CompactTerms,
+        compact_terms: &CompactLoanTerms,
         as_of: Day,
     ) -> Option<Self> {
         let LoanLifecycle {
@@ -58,7 +58,7 @@ impl CompactLoanState {
             fixed_subsidies: _,
             subsidises_by_day: _,
             is_schedule_frozen: _,
-            set_aside_subsidy_fractions: _,
+            frozen_interest_subsidy_fractions: _,
             interest_days_past_due_max: _,
             penalty_days_past_due_max: _,
             waived_penalties: _,
@@ -81,7 +81,7 @@ impl CompactLoanState {
             && !is_settled_early
             && watched.is_none()
             && *concessions == ForgivenDebt::default()
-            && !lifecycle.depends_on_past_due_marks(&compact_terms.classes, as_of)
+            && !lifecycle.depends_on_peak_days_past_due(&compact_terms.classes, as_of)
             && *terms == contract.terms;
         let principal = from_schedule_money(draw.amount);
         if !is_standard || principal.get() > COMPACT_PRINCIPAL_MAX {
@@ -89,7 +89,7 @@ impl CompactLoanState {
         }
         let planned = compact_terms.calculate_instalments(principal, draw.on)?;
         if planned.len() != rows.len()
-            || !rows.iter().zip(&planned).all(|(row, plan)| is_as_planned(row, plan))
+            || !rows.iter().zip(&planned).all(|(row, plan)| matches_planned_instalment(row, plan))
         {
             return None;
         }
@@ -99,7 +99,7 @@ impl CompactLoanState {
 
 fn compact_from_rows(
     contract: &Contract,
-    compact_terms: &CompactTerms,
+    compact_terms: &CompactLoanTerms,
     (principal, disbursed_on): (Money, Day),
     rows: &[Row],
     as_of: Day,
@@ -135,7 +135,7 @@ fn compact_from_rows(
 }
 
 /// Returns whether a row matches the schedule and was affected only by payments and penalty interest.
-fn is_as_planned(row: &Row, plan: &Instalment) -> bool {
+fn matches_planned_instalment(row: &Row, plan: &Instalment) -> bool {
     let Row {
         key: _,
         kind,
@@ -178,7 +178,7 @@ fn is_as_planned(row: &Row, plan: &Instalment) -> bool {
 
 /// Returns the overdue principal multiplied by days from which a row's penalty interest results, or `None` if
 /// that is not an integer.
-fn overdue_principal_days(contract: &Contract, row: &Row, compact_terms: &CompactTerms) -> Option<u128> {
+fn overdue_principal_days(contract: &Contract, row: &Row, compact_terms: &CompactLoanTerms) -> Option<u128> {
     if row.late_exact.is_zero() {
         // Fast path for nearly every row, without rational arithmetic: zero stays zero under any rounding.
         return (compact_terms.penalty_rate.is_none() || row.late_interest.is_zero()).then_some(0);

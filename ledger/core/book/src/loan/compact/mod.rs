@@ -21,9 +21,9 @@ mod rows;
 mod steps;
 mod summary;
 
-pub(crate) use eligibility::CompactTerms;
-pub(crate) use steps::{CompactRepayment, CompactStep, PrecalculatedRepayment};
-pub(crate) use summary::CompactSummary;
+pub(crate) use eligibility::CompactLoanTerms;
+pub(crate) use steps::{CompactLoanChange, CompactRepayment, PrecalculatedRepayment};
+pub(crate) use summary::CompactLoanSummary;
 
 use super::accrual;
 use super::allocation::{Age, InAdvance};
@@ -31,7 +31,7 @@ use super::control::Position;
 use super::money::{Component, Money, Parts};
 use super::unbilled::{AccruingBalance, UnbilledAccrual};
 use fen_terms::{Day, Instalment};
-use position::CompactPosition;
+use position::CompactLoanPosition;
 use rows::{CompactInstalment, LazyInstalments};
 
 /// The repayment progress of a loan.
@@ -78,7 +78,7 @@ impl CompactLoanState {
 #[derive(Clone)]
 pub(crate) struct CompactLoan<'a> {
     pub(crate) compact: CompactLoanState,
-    compact_terms: &'a CompactTerms,
+    compact_terms: &'a CompactLoanTerms,
     /// Calculated up to the instalment after the current one, and at least up to the first one due after
     /// `as_of`.
     rows: LazyInstalments<'a>,
@@ -102,7 +102,7 @@ fn principal_days(principal: Money, from: Day, to: Day) -> u128 {
 
 impl<'a> CompactLoan<'a> {
     /// Loads a compact state and calculates the instalments that it needs.
-    pub(crate) fn load(compact: CompactLoanState, compact_terms: &'a CompactTerms) -> Self {
+    pub(crate) fn load(compact: CompactLoanState, compact_terms: &'a CompactLoanTerms) -> Self {
         let mut rows = LazyInstalments::for_loan(compact_terms, compact.principal, compact.disbursed_on);
         let settled = usize::from(compact.settled);
         rows.calculate_through(settled.saturating_add(1), compact.as_of);
@@ -233,7 +233,7 @@ impl<'a> CompactLoan<'a> {
     }
 
     /// Like [`Self::amount_due_through`], with the penalty interest up to `today`.
-    pub(crate) fn due_through_as_of(mut self, day: Day, today: Day) -> Money {
+    pub(crate) fn amount_due_with_penalties_to(mut self, day: Day, today: Day) -> Money {
         self.advance_to(today);
         self.amount_due_through(day)
     }
@@ -282,7 +282,7 @@ impl<'a> CompactLoan<'a> {
         self.compact_position().to_position()
     }
 
-    fn compact_position(&self) -> CompactPosition {
+    fn compact_position(&self) -> CompactLoanPosition {
         let compact = &self.compact;
         let billed = self
             .rows
@@ -300,7 +300,7 @@ impl<'a> CompactLoan<'a> {
             (Money::ZERO, Money::ZERO)
         };
         let class = self.compact_terms.classes.class(days);
-        CompactPosition {
+        CompactLoanPosition {
             principal: compact.owed,
             interest_receivable: interest,
             interest_income: suspended_interest - billed.max(compact.interest_paid),

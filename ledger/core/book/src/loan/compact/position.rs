@@ -6,7 +6,7 @@ use crate::loan::money::Money;
 
 /// A [`Position`] with the roles of a compact loan. Debits are positive and credits negative.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct CompactPosition {
+pub(crate) struct CompactLoanPosition {
     pub(super) principal: Money,
     pub(super) interest_receivable: Money,
     pub(super) interest_income: Money,
@@ -17,7 +17,7 @@ pub(crate) struct CompactPosition {
     pub(super) provision: Money,
 }
 
-impl CompactPosition {
+impl CompactLoanPosition {
     /// Returns the change from an earlier position to this one.
     pub(super) fn since(&self, earlier: &Self) -> Self {
         Self {

@@ -4,12 +4,12 @@
 //! contract, the principal and the disbursement date, so the rest are never calculated.
 
 use super::super::money::Money;
-use super::eligibility::CompactTerms;
+use super::eligibility::CompactLoanTerms;
 use crate::loan::conversion::{from_schedule_money, to_schedule_money};
 use fen_terms::{Day, Instalment, plain::Walk};
 
 /// Number of rows stored inline. Longer loans spill the rest to the heap as they near their end.
-const INLINE_ROWS: usize = 12;
+const INLINE_INSTALMENTS_MAX: usize = 12;
 
 /// The fields of an instalment that the compact state uses.
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +61,7 @@ impl From<Instalment> for CompactInstalment {
 #[derive(Clone)]
 pub(super) struct LazyInstalments<'a> {
     walk: Walk<'a>,
-    inline: [CompactInstalment; INLINE_ROWS],
+    inline: [CompactInstalment; INLINE_INSTALMENTS_MAX],
     spilled: Vec<CompactInstalment>,
     /// Number of rows calculated so far.
     calculated: usize,
@@ -71,11 +71,11 @@ pub(super) struct LazyInstalments<'a> {
 
 impl<'a> LazyInstalments<'a> {
     /// Creates the rows of a loan whose contract is known to be eligible, without calculating any yet.
-    pub(super) fn for_loan(compact_terms: &'a CompactTerms, principal: Money, disbursed_on: Day) -> Self {
+    pub(super) fn for_loan(compact_terms: &'a CompactLoanTerms, principal: Money, disbursed_on: Day) -> Self {
         let walk = compact_terms.plain.walk(to_schedule_money(principal), disbursed_on);
         Self {
             walk: walk.expect("the schedule was validated when the compact state was created"),
-            inline: [CompactInstalment::EMPTY; INLINE_ROWS],
+            inline: [CompactInstalment::EMPTY; INLINE_INSTALMENTS_MAX],
             spilled: Vec::new(),
             calculated: 0,
             count: compact_terms.plain.row_count(),
@@ -109,7 +109,7 @@ impl<'a> LazyInstalments<'a> {
         }
         match self.inline.get(index) {
             Some(row) => Some(row),
-            None => self.spilled.get(index.checked_sub(INLINE_ROWS)?),
+            None => self.spilled.get(index.checked_sub(INLINE_INSTALMENTS_MAX)?),
         }
     }
 

@@ -1,7 +1,7 @@
 //! The two changes that a compact loan undergoes, a repayment and the passing of days, as pure functions of its
 //! state and terms. Day-end can therefore calculate them ahead (`apply/loans/precalculation.rs`).
 
-use super::position::CompactPosition;
+use super::position::CompactLoanPosition;
 use super::{CompactLoan, CompactLoanState};
 use crate::behaviour::Behaviour;
 use crate::cpu_cache::prefetch;
@@ -13,17 +13,17 @@ use fen_terms::Day;
 
 /// The effect of a change to a compact loan.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct CompactStep {
+pub(crate) struct CompactLoanChange {
     /// The change to the product's control accounts.
-    pub(crate) change: CompactPosition,
+    pub(crate) change: CompactLoanPosition,
     /// The loan's new state.
     pub(crate) compact: CompactLoanState,
-    pub(crate) wakes_on: Option<Day>,
+    pub(crate) next_processing_day: Option<Day>,
     /// The loan's unbilled interest before and after the change.
     pub(crate) unbilled: (UnbilledAccrual, UnbilledAccrual),
 }
 
-impl CompactStep {
+impl CompactLoanChange {
     /// Starts loading the step into the CPU cache.
     pub(crate) fn prefetch(&self) {
         prefetch(&self.change);
@@ -48,13 +48,16 @@ pub(crate) struct CompactRepayment {
 pub(crate) struct PrecalculatedRepayment {
     pub(crate) before: CompactLoanState,
     pub(crate) repayment: CompactRepayment,
-    pub(crate) step: CompactStep,
+    pub(crate) step: CompactLoanChange,
 }
 
 impl CompactLoan<'_> {
     /// Applies a repayment. Returns `None` if a full fold is needed, because the repayment is backdated, exceeds the
     /// amount owed, or may settle the loan early. The value must then be discarded.
-    pub(crate) fn repay(&mut self, repayment: &CompactRepayment) -> Result<Option<CompactStep>, LoanStatus> {
+    pub(crate) fn repay(
+        &mut self,
+        repayment: &CompactRepayment,
+    ) -> Result<Option<CompactLoanChange>, LoanStatus> {
         let CompactRepayment { amount, in_advance, on, today, origination_behaviour, current_behaviour } =
             *repayment;
         if on < self.compact.as_of {
@@ -82,22 +85,25 @@ impl CompactLoan<'_> {
             return Ok(None);
         }
         self.advance_to(today);
-        Ok(Some(self.step_since(before)))
+        Ok(Some(self.change_since(before)))
     }
 
     /// Bills and ages the loan up to a day.
-    pub(crate) fn roll_forward(&mut self, day: Day) -> CompactStep {
+    pub(crate) fn roll_forward(&mut self, day: Day) -> CompactLoanChange {
         let before = (self.compact_position(), self.unbilled_accrual());
         self.advance_to(day);
-        self.step_since(before)
+        self.change_since(before)
     }
 
     #[inline]
-    fn step_since(&self, (position, unbilled): (CompactPosition, UnbilledAccrual)) -> CompactStep {
-        CompactStep {
+    fn change_since(
+        &self,
+        (position, unbilled): (CompactLoanPosition, UnbilledAccrual),
+    ) -> CompactLoanChange {
+        CompactLoanChange {
             change: self.compact_position().since(&position),
             compact: self.compact,
-            wakes_on: self.next_change_date(),
+            next_processing_day: self.next_change_date(),
             unbilled: (unbilled, self.unbilled_accrual()),
         }
     }

@@ -6,7 +6,7 @@
 //! ([`CompactLoan`](super::CompactLoan)). This is tested in `tests/compact.rs`, which sums portfolios from
 //! the folds of all loans.
 
-use super::{CompactLoanState, CompactTerms};
+use super::{CompactLoanState, CompactLoanTerms};
 use crate::loan::accrual;
 use crate::loan::money::Money;
 use crate::loan::position::Classification;
@@ -14,7 +14,7 @@ use fen_terms::Day;
 
 /// The status of a compact loan on a given day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct CompactSummary {
+pub(crate) struct CompactLoanSummary {
     /// Days past due, class and stage.
     pub(crate) status: Classification,
     /// The loan's provision.
@@ -25,12 +25,12 @@ pub(crate) struct CompactSummary {
 
 impl CompactLoanState {
     /// Returns the loan's status on `today`, or on the state's as-of date if that is later.
-    pub(crate) fn summary(&self, ordinary: &CompactTerms, today: Day) -> CompactSummary {
-        let is_closed = usize::from(self.settled) >= ordinary.plain.row_count();
-        let due = if is_closed { None } else { ordinary.plain.due_on(self.disbursed_on, self.settled) };
+    pub(crate) fn summary(&self, compact_terms: &CompactLoanTerms, today: Day) -> CompactLoanSummary {
+        let is_closed = usize::from(self.settled) >= compact_terms.plain.row_count();
+        let due = if is_closed { None } else { compact_terms.plain.due_on(self.disbursed_on, self.settled) };
         let days = due.map_or(0, |due| due.days_until(today.max(self.as_of)));
-        let status = ordinary.classify_days_past_due(days.max(0).unsigned_abs());
-        let rate = ordinary.classes.provision_of(status.class);
-        CompactSummary { status, provision: accrual::calculate_provision(self.owed, rate), is_closed }
+        let status = compact_terms.classify_days_past_due(days.max(0).unsigned_abs());
+        let rate = compact_terms.classes.provision_of(status.class);
+        CompactLoanSummary { status, provision: accrual::calculate_provision(self.owed, rate), is_closed }
     }
 }

@@ -31,7 +31,7 @@ impl LoanLifecycle<'_> {
             return Err(LoanStatus::ExceedsOwed);
         }
         let days_past_due = self.days_past_due(on);
-        self.fix_billed_subsidies(on);
+        self.freeze_billed_subsidies(on);
         let mut rest = amount;
         for index in 0..self.rows.len() {
             let is_billed = |row: &&Row| row.due_on <= on || row.kind == RowKind::Arrears;
@@ -55,7 +55,7 @@ impl LoanLifecycle<'_> {
             self.amend_schedule(effect, |state| state.waive_future_principal(rest, on))?;
         }
         effect.parts[component] += amount;
-        self.watch_after_concession(on, days_past_due);
+        self.start_probation_after_concession(on, days_past_due);
         self.concessions.waived_days_past_due = self.concessions.waived_days_past_due.max(days_past_due);
         Ok(())
     }
@@ -91,7 +91,7 @@ impl LoanLifecycle<'_> {
         self.sort_rows();
         self.switch_bullet_to_daily();
         let first = self.first_due_after(on);
-        self.solve_instalment_levels(first, self.rate_on(on))?;
+        self.solve_equal_instalment_amounts(first, self.rate_on(on))?;
         self.recalculate_instalments(first, self.actual_balance_cutoff());
         Ok(())
     }

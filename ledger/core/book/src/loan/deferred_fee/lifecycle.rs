@@ -78,7 +78,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the next day on which more of the fees can be earned.
-    pub(in crate::loan) fn next_fee_release(&self, product: &Product, as_of: Day) -> Option<Day> {
+    pub(in crate::loan) fn next_fee_recognition_date(&self, product: &Product, as_of: Day) -> Option<Day> {
         first_of_month(as_of).plus_months(1).filter(|_| self.unearned_fee(product, as_of).is_positive())
     }
 }

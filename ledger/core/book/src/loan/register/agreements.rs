@@ -5,7 +5,7 @@
 //! **Invariant.** Agreements are append-only and immutable. An agreement's number never changes, in memory or
 //! in checkpoints.
 
-use super::super::compact::CompactTerms;
+use super::super::compact::CompactLoanTerms;
 use super::super::contract::Contract;
 use super::super::product::{Product, ProductId, SpecifiedTerms};
 use super::blobs::BlobStore;
@@ -27,7 +27,7 @@ pub(crate) struct LoanAgreement {
     /// The product's and the loan's terms combined.
     pub(crate) contract: Contract,
     /// The parameters that such loans share in the compact state, if they are eligible for it.
-    pub(crate) ordinary: Option<CompactTerms>,
+    pub(crate) compact_terms: Option<CompactLoanTerms>,
 }
 
 /// The table of interned agreements. See the module documentation.
@@ -129,7 +129,7 @@ impl InternedLoanAgreements {
             version,
             loan_terms: loan_terms.clone(),
             contract: contract.clone(),
-            ordinary: CompactTerms::from_contract(contract, product),
+            compact_terms: CompactLoanTerms::from_contract(contract, product),
         });
         self.numbers.insert(bytes, number);
         number

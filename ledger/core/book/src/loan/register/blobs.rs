@@ -10,20 +10,20 @@ use std::ops::Range;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The size of a line in bytes.
-const BLOB_LINE_BYTES: usize = 32;
+const BLOB_BLOCK_BYTES: usize = 32;
 
 /// The allocation unit of the store.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(crate) struct BlobLine([u8; BLOB_LINE_BYTES]);
+pub(crate) struct BlobBlock([u8; BLOB_BLOCK_BYTES]);
 
 /// The lines of a blob store.
-pub(crate) type BlobLineTable = TieredTable<BlobLine, { per_page::<BlobLine>() }>;
+pub(crate) type BlobBlockTable = TieredTable<BlobBlock, { per_page::<BlobBlock>() }>;
 
 /// An append-only blob store. See the module documentation.
 #[derive(Default)]
 pub(crate) struct BlobStore {
-    pub(crate) lines: BlobLineTable,
+    pub(crate) lines: BlobBlockTable,
 }
 
 /// Returns the size of the entry that starts with these bytes, including its length field.
@@ -39,28 +39,28 @@ impl BlobStore {
         let mut entry = Vec::with_capacity(bytes.len().saturating_add(4));
         entry.extend_from_slice(&len.to_le_bytes());
         entry.extend_from_slice(bytes);
-        for part in entry.chunks(BLOB_LINE_BYTES) {
-            let mut line = [0; BLOB_LINE_BYTES];
+        for part in entry.chunks(BLOB_BLOCK_BYTES) {
+            let mut line = [0; BLOB_BLOCK_BYTES];
             line[..part.len()].copy_from_slice(part);
-            self.lines.push(BlobLine(line));
+            self.lines.push(BlobBlock(line));
         }
         position
     }
 
     /// Returns the lines of the entry at a position, or `None` if no valid entry can start there.
-    pub(crate) fn entry_line_range(&self, position: u64) -> Option<Range<usize>> {
+    pub(crate) fn entry_block_range(&self, position: u64) -> Option<Range<usize>> {
         let first = usize::try_from(position).ok().filter(|first| *first < self.lines.len())?;
         let end =
-            first.checked_add(stored_entry_bytes(&self.lines.read(first).0)?.div_ceil(BLOB_LINE_BYTES))?;
+            first.checked_add(stored_entry_bytes(&self.lines.read(first).0)?.div_ceil(BLOB_BLOCK_BYTES))?;
         (end <= self.lines.len()).then_some(first..end)
     }
 
     /// Returns the entry at a position and the position of the next one, or `None` if no valid entry can
     /// start there.
     pub(crate) fn read(&self, position: u64) -> Option<(Vec<u8>, u64)> {
-        let lines = self.entry_line_range(position)?;
+        let lines = self.entry_block_range(position)?;
         let next_position = u64::try_from(lines.end).ok()?;
-        let mut bytes = Vec::with_capacity(lines.len().saturating_mul(BLOB_LINE_BYTES));
+        let mut bytes = Vec::with_capacity(lines.len().saturating_mul(BLOB_BLOCK_BYTES));
         for line in lines {
             bytes.extend_from_slice(&self.lines.read(line).0);
         }

@@ -6,7 +6,7 @@
 
 use super::LoanSlot;
 use crate::quantity::AccountId;
-use crate::slots::{BulkLoader, LoadedIndex, RepeatedHashes, SlotIndex, StoredIndex, hash_of};
+use crate::slots::{BulkLoader, DuplicateHashPolicy, LoadedIndex, SlotIndex, StoredIndex, hash_of};
 
 const END_OF_LIST: LoanSlot = LoanSlot::MAX;
 
@@ -86,7 +86,7 @@ impl OpenLoansByBorrower {
             let next = |slot: &LoanSlot| Some(self.next(*slot)).filter(|next| *next != END_OF_LIST);
             loader.extend(core::iter::successors(Some(first), next).map(|slot| (hash, slot)));
         }
-        loader.finish(RepeatedHashes::Return).into_stored()
+        loader.finish(DuplicateHashPolicy::Return).into_stored()
     }
 
     /// Shrinks the index to fit the remaining borrowers.
@@ -168,7 +168,7 @@ mod tests {
         count: u32,
         borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
     ) -> (OpenLoansByBorrower, Vec<LoanSlot>) {
-        let mut index = RestoreIndexBuilder::for_record_count(count.into(), RepeatedHashes::Return);
+        let mut index = RestoreIndexBuilder::for_record_count(count.into(), DuplicateHashPolicy::Return);
         (0..count).for_each(|slot| index.add(borrower_of(slot).customer, slot));
         OpenLoansByBorrower::restore(index.finish(), borrower_of)
     }
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_track_added_and_removed_loans() {
+    fn borrower_lists_track_added_and_removed_loans() {
         let borrower_of = |slot: LoanSlot| BorrowerKey { product_id: 7, customer: u128::from(slot % 3) };
         let mut borrowers = OpenLoansByBorrower::default();
         let firsts: Vec<bool> = (0..9).map(|slot| borrowers.add(slot, borrower_of)).collect();

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 /// The loans scheduled for one day.
 #[derive(Default)]
-struct DayWakeUpList {
+struct LoansScheduledForDay {
     /// The loans that have not been taken yet.
     slots: Vec<LoanSlot>,
     /// Whether the slots are sorted in descending order.
@@ -20,11 +20,11 @@ struct DayWakeUpList {
 
 /// The wake-up schedule of loans. See the module documentation.
 #[derive(Default)]
-pub(crate) struct WakeUpSchedule {
-    days: BTreeMap<Day, DayWakeUpList>,
+pub(crate) struct LoanDayEndSchedule {
+    days: BTreeMap<Day, LoansScheduledForDay>,
 }
 
-impl WakeUpSchedule {
+impl LoanDayEndSchedule {
     /// Schedules a loan to wake on a day.
     pub(crate) fn schedule(&mut self, day: Day, slot: LoanSlot) {
         let bucket = self.days.entry(day).or_default();
@@ -32,15 +32,15 @@ impl WakeUpSchedule {
         bucket.is_sorted = false;
     }
 
-    /// Returns the first day on which a loan is still scheduled. `wakes_on` returns a loan's actual wake
+    /// Returns the first day on which a loan is still scheduled. `next_processing_day` returns a loan's actual wake
     /// date.
-    pub(crate) fn first_day(&mut self, wakes_on: impl Fn(LoanSlot) -> Option<Day>) -> Option<Day> {
+    pub(crate) fn first_day(&mut self, next_processing_day: impl Fn(LoanSlot) -> Option<Day>) -> Option<Day> {
         loop {
             let mut entry = self.days.first_entry()?;
             let day = *entry.key();
             let bucket = entry.get_mut();
             bucket.ensure_sorted();
-            while bucket.slots.last().is_some_and(|slot| wakes_on(*slot) != Some(day)) {
+            while bucket.slots.last().is_some_and(|slot| next_processing_day(*slot) != Some(day)) {
                 bucket.slots.pop();
             }
             if !bucket.slots.is_empty() {
@@ -51,11 +51,11 @@ impl WakeUpSchedule {
     }
 
     /// Removes and returns at most `limit` loans that wake on a day.
-    pub(crate) fn take_loans_waking_on(
+    pub(crate) fn take_loans_scheduled_on(
         &mut self,
         day: Day,
         limit: usize,
-        wakes_on: impl Fn(LoanSlot) -> Option<Day>,
+        next_processing_day: impl Fn(LoanSlot) -> Option<Day>,
     ) -> Vec<LoanSlot> {
         let mut taken = Vec::new();
         let Some(bucket) = self.days.get_mut(&day) else { return taken };
@@ -63,7 +63,7 @@ impl WakeUpSchedule {
         while taken.len() < limit
             && let Some(slot) = bucket.slots.pop()
         {
-            if wakes_on(slot) == Some(day) && taken.last() != Some(&slot) {
+            if next_processing_day(slot) == Some(day) && taken.last() != Some(&slot) {
                 taken.push(slot);
             }
         }
@@ -71,7 +71,7 @@ impl WakeUpSchedule {
     }
 }
 
-impl DayWakeUpList {
+impl LoansScheduledForDay {
     fn ensure_sorted(&mut self) {
         if !self.is_sorted {
             self.slots.sort_unstable_by(|a, b| b.cmp(a));
@@ -88,17 +88,17 @@ mod tests {
     fn loans_are_taken_in_slot_order_skipping_rescheduled_ones() {
         let day = Day::from_ymd(2026, 3, 2).unwrap();
         let later = day.plus_days(3).unwrap();
-        let mut calendar = WakeUpSchedule::default();
+        let mut calendar = LoanDayEndSchedule::default();
         for slot in [4, 1, 3, 1, 2] {
             calendar.schedule(day, slot);
         }
         calendar.schedule(later, 3);
-        let wakes_on = |slot| Some(if slot == 3 { later } else { day });
-        assert_eq!(calendar.first_day(wakes_on), Some(day));
-        assert_eq!(calendar.take_loans_waking_on(day, 2, wakes_on), [1, 2]);
-        assert_eq!(calendar.take_loans_waking_on(day, 9, wakes_on), [4]);
-        assert_eq!(calendar.first_day(wakes_on), Some(later));
-        assert_eq!(calendar.take_loans_waking_on(later, 9, wakes_on), [3]);
-        assert_eq!(calendar.first_day(wakes_on), None);
+        let next_processing_day = |slot| Some(if slot == 3 { later } else { day });
+        assert_eq!(calendar.first_day(next_processing_day), Some(day));
+        assert_eq!(calendar.take_loans_scheduled_on(day, 2, next_processing_day), [1, 2]);
+        assert_eq!(calendar.take_loans_scheduled_on(day, 9, next_processing_day), [4]);
+        assert_eq!(calendar.first_day(next_processing_day), Some(later));
+        assert_eq!(calendar.take_loans_scheduled_on(later, 9, next_processing_day), [3]);
+        assert_eq!(calendar.first_day(next_processing_day), None);
     }
 }

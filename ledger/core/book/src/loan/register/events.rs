@@ -9,7 +9,7 @@ use super::super::event::EventId;
 use super::super::order::{LoanAction, LoanOrder};
 use super::blobs::BlobStore;
 use super::record::{EventRecord, EventSlot, EventTable};
-use crate::bank_ids::{HighestIds, is_bank_id};
+use crate::bank_ids::{HighestIds, is_bank_generated_id};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::packed::PackedIndex;
 use crate::quantity::{AccountId, Amount};
@@ -69,7 +69,7 @@ pub(super) fn amount_to_u64(amount: Amount) -> u64 {
 }
 
 /// Returns the index of the choice plus one, or zero for none.
-pub(super) fn encode_in_advance(in_advance: Option<InAdvance>) -> u8 {
+pub(super) fn encode_advance_allocation(in_advance: Option<InAdvance>) -> u8 {
     let index = in_advance.and_then(|choice| InAdvance::ALL.iter().position(|other| *other == choice));
     index.and_then(|index| u8::try_from(index.saturating_add(1)).ok()).unwrap_or(0)
 }
@@ -102,7 +102,7 @@ impl LoanEventStore {
 
     /// Returns the slot of a command.
     pub(crate) fn find_slot(&self, id: EventId) -> Option<EventSlot> {
-        let stored = || self.table.ids[usize::from(is_bank_id(id))].find_slots(id).first().copied();
+        let stored = || self.table.ids[usize::from(is_bank_generated_id(id))].find_slots(id).first().copied();
         self.find_recent(id).or_else(stored)
     }
 
@@ -121,12 +121,12 @@ impl LoanEventStore {
     }
 
     /// Moves the ids of the commands below a slot from memory to the stored indexes.
-    pub(super) fn store_ids_below(&mut self, end: usize) {
+    pub(super) fn move_ids_to_stored_index_below(&mut self, end: usize) {
         let mut batches = [Vec::new(), Vec::new()];
         for index in self.table.indexed..end {
             let (id, slot) = (self.table.read(index).id, to_event_slot(index));
             self.index.remove_if_present(hash_of(id), slot_to_index_value(slot));
-            batches[usize::from(is_bank_id(id))].push((id, slot));
+            batches[usize::from(is_bank_generated_id(id))].push((id, slot));
         }
         for (stored, batch) in self.table.ids.iter_mut().zip(batches) {
             stored.insert(batch);
@@ -164,14 +164,14 @@ impl LoanEventStore {
     /// Reads a command whose fields are in the blob store.
     pub(super) fn read_from_blobs(&self, event: &EventRecord) -> LoanOrder {
         let read = self.blobs.read(event.amount);
-        let order = read.and_then(|(bytes, _)| FieldReader::new(&bytes).read_loan_order());
+        let order = read.and_then(|(bytes, _)| FieldReader::new(&bytes).read_loan_operation());
         order.expect("the event blob store must contain only valid loan commands")
     }
 
     /// Writes a command to the blob store.
     pub(super) fn write_command_blob(&mut self, order: &LoanOrder) -> u64 {
         let mut writer = FieldWriter::default();
-        writer.write_loan_order(order);
+        writer.write_loan_operation(order);
         self.blobs.write(&writer.bytes)
     }
 
@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn index_values_identify_slots_across_the_wrap() {
+    fn index_values_identify_event_slots_after_wraparound() {
         for first in [0, 5, INDEX_VALUE_COUNT - 2, INDEX_VALUE_COUNT, 1 << 37] {
             for slot in [0, 1, 2, 3, 3_000_000_000].map(|distance| first + distance) {
                 assert_ne!(slot_to_index_value(slot), u32::MAX);

@@ -7,7 +7,7 @@
 //! calendar, borrowers) are derived from the records and rebuilt on restart.
 //!
 //! **Invariants.** A slot is never reused. A loan is in `expanded` if its record has no compact state, unless it
-//! has been retired (see `retirement`). `borrowers` and `calendar` agree with the records' `owed` and `wakes_on`.
+//! has been retired (see `retirement`). `borrowers` and `calendar` agree with the records' `owed` and `next_processing_day`.
 
 mod agreements;
 mod blobs;
@@ -24,16 +24,16 @@ mod unsettled;
 pub(crate) use agreements::{InternedLoanAgreements, LoanAgreement};
 pub(crate) use blobs::BlobStore;
 pub(crate) use borrowers::{BorrowerKey, OpenLoansByBorrower, customer_id_of};
-pub(crate) use calendar::WakeUpSchedule;
+pub(crate) use calendar::LoanDayEndSchedule;
 pub(crate) use events::LoanEventStore;
 pub(crate) use record::{
     EventRecord, EventSlot, EventTable, LoanRecord, LoanTable, OriginationRecord, OriginationTable,
 };
 pub(crate) use snapshot::{LoanTableRecordCounts, LoanTables};
 
-use super::compact::{CompactLoan, CompactLoanState, CompactSummary};
+use super::compact::{CompactLoan, CompactLoanState, CompactLoanSummary};
 use super::event::Event;
-use super::event_behaviours::EventBehaviours;
+use super::event_behaviours::EventBehaviourVersions;
 use super::money::Money;
 use super::order::{LoanAction, LoanId, LoanOrder, Opening, event_kind};
 use super::record::Loan;
@@ -55,7 +55,7 @@ pub(crate) struct LoanRegister {
     pub(crate) facts: OriginationTable,
     pub(crate) events: LoanEventStore,
     pub(crate) agreements: InternedLoanAgreements,
-    pub(crate) calendar: WakeUpSchedule,
+    pub(crate) calendar: LoanDayEndSchedule,
     pub(crate) borrowers: OpenLoansByBorrower,
     /// The loans without a compact state.
     pub(crate) expanded: BTreeMap<LoanSlot, Loan>,
@@ -74,7 +74,7 @@ impl Default for LoanRegister {
             facts: OriginationTable::new(),
             events: LoanEventStore::default(),
             agreements: InternedLoanAgreements::default(),
-            calendar: WakeUpSchedule::default(),
+            calendar: LoanDayEndSchedule::default(),
             borrowers: OpenLoansByBorrower::default(),
             expanded: BTreeMap::new(),
             unsettled: BTreeSet::new(),
@@ -124,8 +124,10 @@ impl LoanRegister {
     }
 
     /// Returns the slot that a loan has, or had before it moved to another shard.
-    pub(crate) fn find_slot(&self, id: LoanId, has_moved_away: bool) -> Option<LoanSlot> {
-        let is_match = |record: &LoanRecord| record.id == id && record.has_moved_away() == has_moved_away;
+    pub(crate) fn find_slot(&self, id: LoanId, has_moved_to_other_shard: bool) -> Option<LoanSlot> {
+        let is_match = |record: &LoanRecord| {
+            record.id == id && record.has_moved_to_other_shard() == has_moved_to_other_shard
+        };
         let hash = hash_of(id);
         let is_match_at = |slot| is_match(&self.records.read(to_usize(slot)));
         let current = self.current_slot.filter(|slot| is_match(&self.record(*slot)));
@@ -176,8 +178,11 @@ impl LoanRegister {
     /// Returns a loan's compact state, if it has one, in a form that can be advanced.
     pub(crate) fn compact_loan(&self, slot: LoanSlot) -> Option<CompactLoan<'_>> {
         let compact = self.record(slot).compact_state()?;
-        let ordinary = self.agreement(slot).ordinary.as_ref();
-        Some(CompactLoan::load(compact, ordinary.expect("a compact state requires an ordinary contract")))
+        let compact_terms = self.agreement(slot).compact_terms.as_ref();
+        Some(CompactLoan::load(
+            compact,
+            compact_terms.expect("a compact state requires an ordinary contract"),
+        ))
     }
 
     /// Returns a loan's compact state, if it has one, with a summary as of `today`.
@@ -185,11 +190,11 @@ impl LoanRegister {
         &self,
         slot: LoanSlot,
         today: Day,
-    ) -> Option<(CompactLoanState, CompactSummary)> {
+    ) -> Option<(CompactLoanState, CompactLoanSummary)> {
         let compact = self.record(slot).compact_state()?;
-        let ordinary = self.agreement(slot).ordinary.as_ref();
+        let compact_terms = self.agreement(slot).compact_terms.as_ref();
         let compact_summary =
-            compact.summary(ordinary.expect("a compact state requires an ordinary contract"), today);
+            compact.summary(compact_terms.expect("a compact state requires an ordinary contract"), today);
         Some((compact, compact_summary))
     }
 
@@ -210,7 +215,7 @@ impl LoanRegister {
     }
 
     /// Returns whether a loan is the first on its borrower's list.
-    pub(crate) fn is_first_of_borrower(&self, slot: LoanSlot, accounts: &Accounts) -> bool {
+    pub(crate) fn is_first_in_borrower_list(&self, slot: LoanSlot, accounts: &Accounts) -> bool {
         let mut list = self
             .borrowers
             .open_loan_slots(self.borrower(slot, accounts), |slot| self.borrower(slot, accounts));
@@ -221,7 +226,10 @@ impl LoanRegister {
     /// product's borrower count: 1, 0 or -1.
     pub(crate) fn update_indexes(&mut self, slot: LoanSlot, before: &LoanRecord, accounts: &Accounts) -> i32 {
         let after = *self.record(slot);
-        if let Some(day) = after.wakes_on().filter(|_| before.wakes_on() != after.wakes_on()) {
+        if let Some(day) = after
+            .next_processing_day()
+            .filter(|_| before.next_processing_day() != after.next_processing_day())
+        {
             self.calendar.schedule(day, slot);
         }
         let Self { records, agreements, borrowers, .. } = self;
@@ -237,13 +245,13 @@ impl LoanRegister {
     }
 
     /// Returns the accepted command in a slot.
-    pub(crate) fn order_at(&self, event: EventSlot, accounts: &Accounts) -> LoanOrder {
+    pub(crate) fn operation_at(&self, event: EventSlot, accounts: &Accounts) -> LoanOrder {
         let event_record = *self.events.record(event);
         let slot = event_record.loan;
         let record = self.record(slot);
         let account_id = accounts.id_of(record.account);
         let action = match event_record.storage_form() {
-            record::FORM_FIRST_DRAW => {
+            record::STORAGE_FORM_FIRST_DRAW => {
                 let agreement = self.agreements.get(record.agreement);
                 LoanAction::Disburse(Box::new(Opening {
                     product_id: agreement.product_id,
@@ -253,7 +261,7 @@ impl LoanRegister {
                     facts: (*self.facts.get(to_usize(slot))).into(),
                 }))
             }
-            record::FORM_REPAYMENT => events::repayment_from_record(&event_record, account_id),
+            record::STORAGE_FORM_REPAYMENT => events::repayment_from_record(&event_record, account_id),
             _ => return self.events.read_from_blobs(&event_record),
         };
         let effective_on = BusinessDate::new(event_record.on);
@@ -275,7 +283,7 @@ impl LoanRegister {
             if event_record.is_reversed != 0 {
                 continue;
             }
-            let order = self.order_at(event_slot, accounts);
+            let order = self.operation_at(event_slot, accounts);
             let amount = order.act.amount().and_then(Money::from_amount).unwrap_or_default();
             if let Some(kind) = event_kind(&order.act, amount) {
                 let effective_on = Day::from_number(event_record.on).unwrap_or(Day::MIN);
@@ -292,11 +300,11 @@ impl LoanRegister {
     }
 
     /// Returns the behaviour versions of a loan's events.
-    pub(crate) fn event_behaviours_of(&self, slot: LoanSlot) -> EventBehaviours {
+    pub(crate) fn event_behaviours_of(&self, slot: LoanSlot) -> EventBehaviourVersions {
         let newest_first = self.event_slots(slot).map(|event| self.events.record(event));
         let stored: Vec<(u64, Behaviour)> =
             newest_first.map_while(|event| Some((event.timestamp.get(), event.behaviour()?))).collect();
-        let mut behaviours = EventBehaviours::default();
+        let mut behaviours = EventBehaviourVersions::default();
         for (sequence, behaviour) in stored.into_iter().rev() {
             behaviours.record(sequence, behaviour);
         }
@@ -312,11 +320,11 @@ impl LoanRegister {
     pub(crate) fn credit_line_of(&self, slot: LoanSlot, accounts: &Accounts) -> CreditLineState {
         let Some(first) = self.first_event_slot(slot) else { return CreditLineState::None };
         let event_record = self.events.record(first);
-        if event_record.storage_form() != record::FORM_BLOB {
+        if event_record.storage_form() != record::STORAGE_FORM_BLOB {
             return CreditLineState::None;
         }
         let is_reversed = event_record.is_reversed != 0;
-        let LoanAction::OpenLine(opening) = self.order_at(first, accounts).act else {
+        let LoanAction::OpenLine(opening) = self.operation_at(first, accounts).act else {
             return CreditLineState::None;
         };
         if is_reversed {
@@ -336,7 +344,7 @@ impl LoanRegister {
         let record = *self.record(slot);
         let agreement = self.agreements.get(record.agreement);
         let account_id = accounts.id_of(record.account);
-        let mut event_record = EventRecord::with_previous(record.last_event_slot());
+        let mut event_record = EventRecord::with_previous_event(record.last_event_slot());
         (event_record.id, event_record.timestamp) = (order.id, timestamp);
         (event_record.loan, event_record.on) = (slot, order.effective_on.get());
         if let LoanAction::Disburse(opening) = &order.act
@@ -345,15 +353,15 @@ impl LoanRegister {
             && opening.product_id == agreement.product_id
             && opening.terms == agreement.loan_terms
         {
-            event_record.set_storage_form(record::FORM_FIRST_DRAW);
+            event_record.set_storage_form(record::STORAGE_FORM_FIRST_DRAW);
             event_record.amount = events::amount_to_u64(opening.amount);
         } else if let LoanAction::Repay { account_id: specified_account, amount, in_advance } = &order.act
             && (specified_account.is_zero() || *specified_account == account_id)
         {
-            event_record.set_storage_form(record::FORM_REPAYMENT);
+            event_record.set_storage_form(record::STORAGE_FORM_REPAYMENT);
             event_record.amount = events::amount_to_u64(*amount);
             event_record.flags = u8::from(!specified_account.is_zero());
-            event_record.in_advance = events::encode_in_advance(*in_advance);
+            event_record.in_advance = events::encode_advance_allocation(*in_advance);
         } else {
             event_record.amount = self.events.write_command_blob(order);
         }

@@ -6,19 +6,19 @@ use super::{LoanRegister, LoanSlot, to_usize};
 impl LoanRegister {
     /// Returns whether a loan has moved to another shard. Scans use this, because it does not unpack a page.
     #[inline]
-    pub(crate) fn has_moved_away(&self, slot: LoanSlot) -> bool {
-        self.records.read(to_usize(slot)).has_moved_away()
+    pub(crate) fn has_moved_to_other_shard(&self, slot: LoanSlot) -> bool {
+        self.records.read(to_usize(slot)).has_moved_to_other_shard()
     }
 
     /// Returns the slots of the loans that have not moved to another shard.
     pub(crate) fn served_slots(&self) -> impl Iterator<Item = LoanSlot> {
-        self.slots().filter(|slot| !self.has_moved_away(*slot))
+        self.slots().filter(|slot| !self.has_moved_to_other_shard(*slot))
     }
 
     pub(crate) fn pack_moved_loans(&mut self) {
         let mut has_moved = vec![false; self.len()];
         for (slot, record) in self.records.resident_records() {
-            has_moved[slot] = record.has_moved_away();
+            has_moved[slot] = record.has_moved_to_other_shard();
         }
         let is_cold = |slot: LoanSlot| has_moved[to_usize(slot)];
         self.records.pack_cold_records(&|slot, _| has_moved[slot]);

@@ -56,7 +56,7 @@ pub(crate) struct LoanRecord {
     disbursed_on: i32,
     /// The date of the posted position.
     as_of: i32,
-    wakes_on: i32,
+    next_processing_day: i32,
     /// The lower part of the link to the loan's last event.
     last_event: u32,
     /// In the compact state, the number of settled instalments. For an expanded loan, the behaviour version
@@ -65,7 +65,7 @@ pub(crate) struct LoanRecord {
     /// Whether the loan has a compact state. Otherwise it is expanded.
     is_compact: u16,
     /// Whether the loan has moved to another shard. The record here is then frozen.
-    has_moved_away: u8,
+    has_moved_to_other_shard: u8,
     /// The upper part of the link to the loan's last event.
     last_event_high: u8,
     reserved: u16,
@@ -91,7 +91,14 @@ fn to_money(minor_units: u64) -> Money {
 impl LoanRecord {
     /// Creates the record of a loan without events.
     pub(crate) fn new(id: u128, account: AccountSlot, agreement: u32) -> Self {
-        Self { id, account, agreement, as_of: Day::MIN.number(), wakes_on: NO_DAY, ..Self::default() }
+        Self {
+            id,
+            account,
+            agreement,
+            as_of: Day::MIN.number(),
+            next_processing_day: NO_DAY,
+            ..Self::default()
+        }
     }
 
     /// Returns the compact state, if the loan has one.
@@ -137,9 +144,18 @@ impl LoanRecord {
         subsidy_allowance: Money,
         behaviour: Behaviour,
     ) {
-        let Self { id, account, agreement, wakes_on, last_event, last_event_high, has_moved_away, .. } =
-            *self;
-        *self = Self { id, account, agreement, wakes_on, has_moved_away, ..Self::default() };
+        let Self {
+            id,
+            account,
+            agreement,
+            next_processing_day,
+            last_event,
+            last_event_high,
+            has_moved_to_other_shard,
+            ..
+        } = *self;
+        *self =
+            Self { id, account, agreement, next_processing_day, has_moved_to_other_shard, ..Self::default() };
         (self.last_event, self.last_event_high) = (last_event, last_event_high);
         self.owed = to_minor_units(owed.or_zero());
         self.principal = to_minor_units(subsidy_allowance);
@@ -160,17 +176,17 @@ impl LoanRecord {
     /// Returns the outstanding principal that counts towards limits, which is zero once the loan has moved to
     /// another shard.
     pub(crate) fn principal_towards_limits(&self) -> Money {
-        if self.has_moved_away() { Money::ZERO } else { to_money(self.owed) }
+        if self.has_moved_to_other_shard() { Money::ZERO } else { to_money(self.owed) }
     }
 
     /// Returns whether the loan has moved to another shard.
-    pub(crate) fn has_moved_away(&self) -> bool {
-        self.has_moved_away != 0
+    pub(crate) fn has_moved_to_other_shard(&self) -> bool {
+        self.has_moved_to_other_shard != 0
     }
 
     /// Sets whether the loan has moved to another shard.
-    pub(crate) fn set_moved_away(&mut self, has_moved_away: bool) {
-        self.has_moved_away = u8::from(has_moved_away);
+    pub(crate) fn mark_moved_to_other_shard(&mut self, has_moved_to_other_shard: bool) {
+        self.has_moved_to_other_shard = u8::from(has_moved_to_other_shard);
     }
 
     /// Returns the slot of the loan's newest event.
@@ -189,13 +205,13 @@ impl LoanRecord {
     }
 
     /// Returns the next day on which the loan's position changes automatically on this shard.
-    pub(crate) fn wakes_on(&self) -> Option<Day> {
-        Day::from_number(self.wakes_on).filter(|_| !self.has_moved_away())
+    pub(crate) fn next_processing_day(&self) -> Option<Day> {
+        Day::from_number(self.next_processing_day).filter(|_| !self.has_moved_to_other_shard())
     }
 
     /// Sets the next wake date.
-    pub(crate) fn set_wakes_on(&mut self, wakes_on: Option<Day>) {
-        self.wakes_on = wakes_on.map_or(NO_DAY, Day::number);
+    pub(crate) fn set_next_processing_day(&mut self, next_processing_day: Option<Day>) {
+        self.next_processing_day = next_processing_day.map_or(NO_DAY, Day::number);
     }
 }
 
@@ -232,11 +248,11 @@ impl From<OriginationRecord> for Facts {
 }
 
 /// The storage form of a command whose remaining fields are in the blob store. The form numbers never change.
-pub(crate) const FORM_BLOB: u8 = 0;
+pub(crate) const STORAGE_FORM_BLOB: u8 = 0;
 /// The first draw of a loan. Its other fields are in the loan's record, facts and agreement.
-pub(crate) const FORM_FIRST_DRAW: u8 = 1;
+pub(crate) const STORAGE_FORM_FIRST_DRAW: u8 = 1;
 /// A repayment from the loan's own account.
-pub(crate) const FORM_REPAYMENT: u8 = 2;
+pub(crate) const STORAGE_FORM_REPAYMENT: u8 = 2;
 
 /// An accepted command, which is an event of its loan.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -269,8 +285,8 @@ const _: () = assert!(size_of::<EventRecord>() == 48);
 const _: () = assert!(Behaviour::NEWEST.get() < 128, "an event stores its behaviour version in seven bits");
 
 impl EventRecord {
-    /// Creates the record of a command that follows `previous` in its loan. Its form is [`FORM_BLOB`].
-    pub(crate) fn with_previous(previous: Option<EventSlot>) -> Self {
+    /// Creates the record of a command that follows `previous` in its loan. Its form is [`STORAGE_FORM_BLOB`].
+    pub(crate) fn with_previous_event(previous: Option<EventSlot>) -> Self {
         let (previous, high) = pack_event_link(previous);
         Self { previous, form: high << STORAGE_FORM_BITS, ..Self::default() }
     }
@@ -317,15 +333,15 @@ mod tests {
     #[test]
     fn links_address_more_than_four_billion_events() {
         for slot in [0, 7, (1 << 32) - 2, (1 << 32) - 1, 1 << 32, (1 << EVENT_LINK_BITS) - 2] {
-            let mut event = EventRecord::with_previous(Some(slot));
-            event.set_storage_form(FORM_REPAYMENT);
-            assert_eq!((event.previous_slot(), event.storage_form()), (Some(slot), FORM_REPAYMENT));
+            let mut event = EventRecord::with_previous_event(Some(slot));
+            event.set_storage_form(STORAGE_FORM_REPAYMENT);
+            assert_eq!((event.previous_slot(), event.storage_form()), (Some(slot), STORAGE_FORM_REPAYMENT));
             let mut loan = LoanRecord::new(1, AccountSlot::ZERO, 0);
             loan.set_last_event(slot);
-            loan.set_moved_away(true);
+            loan.mark_moved_to_other_shard(true);
             loan.set_expanded(Money::ZERO, Day::MIN, Money::ZERO, Behaviour::NEWEST);
-            assert_eq!((loan.last_event_slot(), loan.has_moved_away()), (Some(slot), true));
+            assert_eq!((loan.last_event_slot(), loan.has_moved_to_other_shard()), (Some(slot), true));
         }
-        assert_eq!(EventRecord::with_previous(None), EventRecord::default());
+        assert_eq!(EventRecord::with_previous_event(None), EventRecord::default());
     }
 }

@@ -6,7 +6,7 @@ use super::record::{EventSlot, LoanRecord};
 use super::{InternedLoanAgreements, LoanSlot, to_usize};
 use crate::quantity::AccountId;
 use crate::restored_index::RestoreIndexBuilder;
-use crate::slots::{RepeatedHashes, hash_of};
+use crate::slots::{DuplicateHashPolicy, hash_of};
 use std::collections::BTreeMap;
 
 /// The loans of one agreement.
@@ -45,7 +45,7 @@ impl RestoredLoans {
     /// Creates a summary of `count` loans.
     pub(super) fn for_loan_count(count: u64) -> Self {
         Self {
-            borrowers: RestoreIndexBuilder::for_record_count(count, RepeatedHashes::Return),
+            borrowers: RestoreIndexBuilder::for_record_count(count, DuplicateHashPolicy::Return),
             ..Self::default()
         }
     }
@@ -98,7 +98,7 @@ impl RestoredLoans {
         let mut open = BTreeMap::new();
         for (number, usage) in (0..).zip(&self.agreements) {
             let agreement = agreements.get(number);
-            if usage.has_compact_loan && agreement.ordinary.is_none() {
+            if usage.has_compact_loan && agreement.compact_terms.is_none() {
                 return None;
             }
             if usage.open_loans > 0 {

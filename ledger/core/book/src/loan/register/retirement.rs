@@ -6,7 +6,7 @@
 
 #![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]
 
-use super::record::FORM_BLOB;
+use super::record::STORAGE_FORM_BLOB;
 use super::{EventRecord, LoanRecord, LoanRegister, LoanSlot, customer_id_of, to_usize};
 use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
@@ -22,7 +22,7 @@ const INDEX_BY_ID: usize = 0;
 const INDEX_BY_ACCOUNT: usize = 1;
 
 /// The number of event pages whose ids are stored in one step.
-const PAGES_PER_INDEX_STEP: usize = 16;
+const PAGES_INDEXED_PER_STEP: usize = 16;
 
 /// Converts an index of the loan table to a slot.
 pub(super) fn to_slot(index: usize) -> LoanSlot {
@@ -55,7 +55,7 @@ impl LoanRegister {
         let recent = (self.records.indexed..self.len()).map(to_slot);
         stored.chain(recent).filter(move |slot| {
             let record = self.records.read(to_usize(*slot));
-            record.account == account && !record.has_moved_away()
+            record.account == account && !record.has_moved_to_other_shard()
         })
     }
 
@@ -64,7 +64,7 @@ impl LoanRegister {
     pub(crate) fn active_slots(&self) -> impl Iterator<Item = LoanSlot> {
         self.records
             .resident_records()
-            .filter(|(_, record)| !record.has_moved_away())
+            .filter(|(_, record)| !record.has_moved_to_other_shard())
             .map(|(slot, _)| to_slot(slot))
     }
 
@@ -77,10 +77,10 @@ impl LoanRegister {
             *end <= table.len()
                 && table.read(end - 1).on.min(table.read(end - page_len).on) <= horizon.number()
         };
-        let ends = (1..=PAGES_PER_INDEX_STEP).map(|pages| table.indexed + pages * page_len);
+        let ends = (1..=PAGES_INDEXED_PER_STEP).map(|pages| table.indexed + pages * page_len);
         let Some(end) = ends.take_while(is_old).last() else { return false };
         let opened = (table.indexed..end).map(|slot| to_usize(table.read(slot).loan) + 1).max().unwrap_or(0);
-        self.events.store_ids_below(end);
+        self.events.move_ids_to_stored_index_below(end);
         let (mut by_id, mut by_account) = (Vec::new(), Vec::new());
         for index in self.records.indexed..opened {
             let (record, slot) = (self.records.read(index), u64::from(to_slot(index)));
@@ -109,9 +109,9 @@ impl LoanRegister {
             table.select_cold_slots(page, &|_, event| !self.records.is_resident(to_usize(event.loan)));
         let evicted = table.evict(&slots);
         let blobs = &mut self.events.blobs;
-        let in_blobs = evicted.iter().filter(|(_, event)| event.storage_form() == FORM_BLOB);
+        let in_blobs = evicted.iter().filter(|(_, event)| event.storage_form() == STORAGE_FORM_BLOB);
         let lines: Vec<usize> =
-            in_blobs.filter_map(|(_, event)| blobs.entry_line_range(event.amount)).flatten().collect();
+            in_blobs.filter_map(|(_, event)| blobs.entry_block_range(event.amount)).flatten().collect();
         blobs.lines.evict(&lines);
         Some(page + 1)
     }
@@ -125,7 +125,7 @@ impl Loans {
 
     /// Returns whether a loan has been inactive since `horizon` and nothing in memory is derived from it.
     fn can_retire(&self, slot: LoanSlot, record: &LoanRecord, horizon: Day) -> bool {
-        let is_inactive = record.wakes_on().is_none()
+        let is_inactive = record.next_processing_day().is_none()
             && record.principal_towards_limits().is_zero()
             && record.position_date() <= horizon;
         let has_ended = |loan: &Loan| {
@@ -133,27 +133,27 @@ impl Loans {
             state.sold.is_some() || state.charged_off.is_some() || !state.outstanding().total().is_positive()
         };
         is_inactive
-            && (record.has_moved_away() || self.first_unpaid_on(slot).is_none())
+            && (record.has_moved_to_other_shard() || self.oldest_unpaid_due_date(slot).is_none())
             && self.register.expanded.get(&slot).is_none_or(|loan| {
                 loan.subsidy_held.is_zero()
                     && !self.register.unsettled.contains(&(customer_id_of(loan.account_id), slot))
-                    && (record.has_moved_away() || has_ended(loan))
+                    && (record.has_moved_to_other_shard() || has_ended(loan))
             })
     }
 
-    /// Retires the inactive loans in the next resident page that have not changed since `recorded_through`.
+    /// Retires the inactive loans in the next resident page that have not changed since `month_ends_recorded_through`.
     /// Returns the page after it.
     pub(crate) fn retire_page(
         &mut self,
         from: usize,
         horizon: Day,
-        recorded_through: Timestamp,
+        month_ends_recorded_through: Timestamp,
     ) -> Option<usize> {
         let records = &self.register.records;
         let page = records.next_resident_page(from, records.indexed)?;
         let slots = records.select_cold_slots(page, &|slot, record| {
             self.can_retire(to_slot(slot), record, horizon)
-                && self.last_command_timestamp(to_slot(slot)) <= recorded_through
+                && self.last_command_timestamp(to_slot(slot)) <= month_ends_recorded_through
         });
         for (index, record) in self.register.records.evict(&slots) {
             let (hash, slot) = (hash_of(record.id), to_slot(index));

@@ -11,8 +11,8 @@ use super::events::{slot_to_index_value, to_event_slot};
 use super::restored_loans::{DerivedLoanState, RestoredLoans};
 use super::retirement::to_slot;
 use super::{
-    BlobStore, EventTable, InternedLoanAgreements, LoanEventStore, LoanRegister, LoanSlot, LoanTable,
-    OriginationTable, WakeUpSchedule, borrower_of, to_usize,
+    BlobStore, EventTable, InternedLoanAgreements, LoanDayEndSchedule, LoanEventStore, LoanRegister,
+    LoanSlot, LoanTable, OriginationTable, borrower_of, to_usize,
 };
 use crate::accounts::Accounts;
 use crate::bank_ids::HighestIds;
@@ -33,8 +33,8 @@ use std::sync::Arc;
 pub(crate) struct LoanTableRecordCounts {
     pub(crate) loans: u64,
     pub(crate) events: u64,
-    pub(crate) order_lines: u64,
-    pub(crate) terms_lines: u64,
+    pub(crate) operation_blob_blocks: u64,
+    pub(crate) terms_blob_blocks: u64,
 }
 
 /// The register's tables during a restore, and the indexes derived from their records. The indexes are built
@@ -44,7 +44,7 @@ pub(crate) struct LoanTables {
     counts: LoanTableRecordCounts,
     records: LoanTable,
     ids: RestoreIndexBuilder,
-    calendar: WakeUpSchedule,
+    calendar: LoanDayEndSchedule,
     summary: RestoredLoans,
     pub(crate) facts: OriginationTable,
     events: EventTable,
@@ -113,8 +113,8 @@ impl LoanTables {
                 return;
             }
             self.ids.add(record.id, slot);
-            self.summary.add(slot, record, self.counts.terms_lines);
-            if let Some(day) = record.wakes_on() {
+            self.summary.add(slot, record, self.counts.terms_blob_blocks);
+            if let Some(day) = record.next_processing_day() {
                 self.calendar.schedule(day, slot);
             }
         });
@@ -144,8 +144,8 @@ impl LoanTables {
         self.records.restore_len(len(counts.loans))
             && self.facts.restore_len(len(counts.loans))
             && self.events.restore_len(len(counts.events))
-            && self.orders.lines.restore_len(len(counts.order_lines))
-            && self.terms.lines.restore_len(len(counts.terms_lines))
+            && self.orders.lines.restore_len(len(counts.operation_blob_blocks))
+            && self.terms.lines.restore_len(len(counts.terms_blob_blocks))
             && !self.has_invalid_event
     }
 }
@@ -183,8 +183,8 @@ impl LoanRegister {
         LoanTableRecordCounts {
             loans: count(self.records.len()),
             events: count(self.events.table.len()),
-            order_lines: count(self.events.blobs.lines.len()),
-            terms_lines: count(self.agreements.blobs.lines.len()),
+            operation_blob_blocks: count(self.events.blobs.lines.len()),
+            terms_blob_blocks: count(self.agreements.blobs.lines.len()),
         }
     }
 
@@ -425,7 +425,7 @@ impl Loans {
             let loan = loans.rebuild_expanded_loan(slot, accounts)?;
             let (product_id, account_id) = (loan.product_id, loan.account_id);
             loans.record_subsidy_usage(product_id, account_id, loan.subsidy_held);
-            loans.register.insert_expanded(slot, loan);
+            loans.register.insert_expanded_loan(slot, loan);
         }
         Some(loans)
     }
@@ -437,7 +437,7 @@ impl Loans {
         let outlook = self.evaluate_as_posted(&loan, as_of).ok()?;
         (loan.posted, loan.unbilled) = (outlook.position, outlook.unbilled);
         loan.subsidy_held = outlook.subsidy_held;
-        loan.first_unpaid_on = outlook.first_unpaid_on;
+        loan.oldest_unpaid_due_date = outlook.oldest_unpaid_due_date;
         Some(loan)
     }
 

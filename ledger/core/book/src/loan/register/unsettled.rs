@@ -14,7 +14,7 @@ const NON_PRINCIPAL_ROLES: [Role; 4] =
 
 impl LoanRegister {
     /// Stores a loan that has no compact state. Its record must already show the outstanding principal.
-    pub(crate) fn insert_expanded(&mut self, slot: LoanSlot, loan: Loan) {
+    pub(crate) fn insert_expanded_loan(&mut self, slot: LoanSlot, loan: Loan) {
         let owes_principal = !self.records.get(to_usize(slot)).principal_towards_limits().is_zero();
         let borrower = (customer_id_of(loan.account_id), slot);
         if !owes_principal && NON_PRINCIPAL_ROLES.iter().any(|role| !loan.posted[*role].is_zero()) {
@@ -26,14 +26,14 @@ impl LoanRegister {
     }
 
     /// Removes the expanded form of a loan that has returned to the compact state.
-    pub(crate) fn remove_expanded(&mut self, slot: LoanSlot) {
+    pub(crate) fn remove_expanded_loan(&mut self, slot: LoanSlot) {
         if let Some(loan) = self.expanded.remove(&slot) {
             self.unsettled.remove(&(customer_id_of(loan.account_id), slot));
         }
     }
 
     /// Returns whether a customer has an unsettled loan.
-    pub(crate) fn has_unsettled(&self, customer: u128) -> bool {
+    pub(crate) fn has_unsettled_loan(&self, customer: u128) -> bool {
         self.unsettled.range((customer, 0)..=(customer, LoanSlot::MAX)).next().is_some()
     }
 }

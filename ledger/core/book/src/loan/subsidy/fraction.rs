@@ -52,10 +52,10 @@ impl LoanLifecycle<'_> {
             return false;
         }
         let has_earlier_rate = |row: &Row| {
-            self.set_aside_subsidy_fractions.contains_key(&row.key)
+            self.frozen_interest_subsidy_fractions.contains_key(&row.key)
                 || self.rates.iter().any(|(on, _)| *on > row.from)
         };
-        let mut rows = self.rows_deferred_to(index).into_iter().chain([index]);
+        let mut rows = self.rows_deferring_interest_to(index).into_iter().chain([index]);
         self.rows.get(index).is_some_and(|row| row.span.is_some())
             && rows.any(|index| self.rows.get(index).is_some_and(has_earlier_rate))
     }
@@ -91,7 +91,7 @@ impl LoanLifecycle<'_> {
 
     fn deferred_subsidised_interest(&self, index: usize) -> SubsidisedInterest {
         let mut sum = SubsidisedInterest::default();
-        for earlier in self.rows_deferred_to(index) {
+        for earlier in self.rows_deferring_interest_to(index) {
             let Some(row) = self.rows.get(earlier) else { continue };
             // A new rate applies to the flat interest of every period that has not ended.
             let flat_rate = self.rate_on(row.due_on.plus_days(-1).unwrap_or(row.due_on));
@@ -108,9 +108,9 @@ impl LoanLifecycle<'_> {
         days: ChargedDays,
         fixed_rate: Rate,
     ) {
-        let Some(row) = self.rows.get(index).filter(|_| !self.accrues_nothing(index)) else { return };
+        let Some(row) = self.rows.get(index).filter(|_| !self.is_interest_free_row(index)) else { return };
         let set_aside = money_to_rational(row.interest_settled.or_zero());
-        sum.add(set_aside.clone(), &self.set_aside_subsidy_fraction(row));
+        sum.add(set_aside.clone(), &self.frozen_interest_subsidy_fraction(row));
         let (until, as_of) = match days {
             ChargedDays::All => (row.due_on, None),
             ChargedDays::Before(day) => (day.min(row.due_on), Some(day)),
@@ -128,51 +128,54 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    fn set_aside_subsidy_fraction(&self, row: &Row) -> BigRational {
-        let recorded = self.set_aside_subsidy_fractions.get(&row.key).cloned();
+    fn frozen_interest_subsidy_fraction(&self, row: &Row) -> BigRational {
+        let recorded = self.frozen_interest_subsidy_fractions.get(&row.key).cloned();
         recorded.unwrap_or_else(|| self.latest_subsidy_fraction())
     }
 
     /// Records the subsidised fraction of interest that was set aside at a single rate, before that rate changes.
-    pub(super) fn keep_fractions_at_latest_rate(&mut self, on: Day) {
+    pub(super) fn record_single_rate_subsidy_fractions(&mut self, on: Day) {
         let settled = self.current_instalment_index(on).filter(|_| self.is_settled_early);
         let latest = self.latest_subsidy_fraction();
         for (index, row) in self.rows.iter().enumerate() {
             if row.interest_settled.is_positive() || Some(index) == settled {
-                self.set_aside_subsidy_fractions.entry(row.key).or_insert_with(|| latest.clone());
+                self.frozen_interest_subsidy_fractions.entry(row.key).or_insert_with(|| latest.clone());
             }
         }
     }
 
     /// Records the subsidised fraction of a period's interest for these days, before that interest is set aside.
-    pub(in crate::loan) fn keep_period_subsidy_fraction(&mut self, index: usize, days: ChargedDays) {
+    pub(in crate::loan) fn record_period_subsidy_fraction(&mut self, index: usize, days: ChargedDays) {
         // After an early settlement, the subsidised fraction of the interest that it charged is already recorded.
         if self.subsidises_by_day && !self.is_settled_early {
-            self.keep_subsidy_fraction(index, self.period_subsidy_fraction(index, days));
+            self.record_subsidy_fraction(index, self.period_subsidy_fraction(index, days));
         }
     }
 
     /// Records the combined subsidised fraction of a row's set-aside interest and the deferred interest that is
     /// about to be added to it.
-    pub(in crate::loan) fn keep_deferred_subsidy_fraction(&mut self, index: usize) {
+    pub(in crate::loan) fn record_deferred_subsidy_fraction(&mut self, index: usize) {
         if let Some(row) = self.rows.get(index).filter(|_| self.subsidises_by_day && !self.is_settled_early) {
-            self.keep_subsidy_fraction(index, self.subsidy_fraction(index, ChargedDays::Before(row.from)));
+            self.record_subsidy_fraction(index, self.subsidy_fraction(index, ChargedDays::Before(row.from)));
         }
     }
 
     /// Records the combined subsidised fraction of a row's set-aside interest and `interest`, which accrued at
     /// the latest rate and is about to be added to it.
-    pub(in crate::loan) fn keep_subsidy_fraction_of_added(&mut self, index: usize, interest: Money) {
+    pub(in crate::loan) fn record_combined_subsidy_fraction(&mut self, index: usize, interest: Money) {
         let Some(row) = self.rows.get(index).filter(|_| self.subsidises_by_day) else { return };
         let mut sum = SubsidisedInterest::default();
-        sum.add(money_to_rational(row.interest_settled.or_zero()), &self.set_aside_subsidy_fraction(row));
+        sum.add(
+            money_to_rational(row.interest_settled.or_zero()),
+            &self.frozen_interest_subsidy_fraction(row),
+        );
         sum.add(money_to_rational(interest), &self.latest_subsidy_fraction());
         if let Some(fraction) = sum.average_subsidy_fraction() {
-            self.keep_subsidy_fraction(index, fraction);
+            self.record_subsidy_fraction(index, fraction);
         }
     }
 
-    fn keep_subsidy_fraction(&mut self, index: usize, fraction: BigRational) {
-        self.set_aside_subsidy_fractions.extend(self.rows.get(index).map(|row| (row.key, fraction)));
+    fn record_subsidy_fraction(&mut self, index: usize, fraction: BigRational) {
+        self.frozen_interest_subsidy_fractions.extend(self.rows.get(index).map(|row| (row.key, fraction)));
     }
 }

@@ -54,22 +54,22 @@ impl LoanLifecycle<'_> {
     }
 
     /// Freezes the subsidy of everything billed by a day, before the rate or the schedule changes.
-    pub(in crate::loan) fn fix_billed_subsidies(&mut self, on: Day) {
+    pub(in crate::loan) fn freeze_billed_subsidies(&mut self, on: Day) {
         if self.contract.subsidy.is_none() || !self.event_behaviour.keeps_past_subsidy() {
             return;
         }
         self.subsidises_by_day = true;
-        self.keep_fractions_at_latest_rate(on);
+        self.record_single_rate_subsidy_fractions(on);
         let billed = self.rows.iter().filter(|row| row.due_on <= on || row.kind == RowKind::Arrears);
         self.fixed_subsidies.extend(billed.map(|row| (row.key, row.subsidised)));
     }
 
     /// Freezes the subsidy of a period in which the rate changed, before an early settlement stops its interest.
-    pub(in crate::loan) fn fix_settled_subsidy(&mut self, on: Day) {
+    pub(in crate::loan) fn freeze_subsidy_before_settlement(&mut self, on: Day) {
         let Some(index) = self.current_instalment_index(on) else { return };
         if let Some(row) = self.rows.get(index).filter(|_| self.has_earlier_rate(index)) {
             self.fixed_subsidies.insert(row.key, self.subsidy_on_interest(row.due.interest, index, on));
-            self.keep_period_subsidy_fraction(index, self.days_charged_by_settlement(index, on));
+            self.record_period_subsidy_fraction(index, self.days_charged_by_settlement(index, on));
         }
     }
 

@@ -1,8 +1,9 @@
 //! The encoding of security messages for the log, and of links and commitments for checkpoints.
 
 use super::{
-    CrossShardLoanSecurity, PartyCommitment, PartyRole, RemoteSecurityBorrowerState, SecurityLink,
-    SecurityLinkReport, SecurityLinkRequest, SecurityMessage, SecurityMessagePayload as Payload,
+    CrossShardLoanSecurity, RemoteSecurityBorrowerState, SecurityLink, SecurityLinkReport,
+    SecurityLinkRequest, SecurityMessage, SecurityMessagePayload as Payload, SecurityProviderCommitment,
+    SecurityProviderRole,
 };
 use crate::codec::{FieldReader, FieldWriter};
 use crate::loan::money::Money;
@@ -34,9 +35,9 @@ pub(in crate::microfinance) fn write_link(writer: &mut FieldWriter, link: &Secur
         writer.u128(id);
     }
     match link.role {
-        PartyRole::Guarantor => writer.u8(1),
-        PartyRole::Member => writer.u8(2),
-        PartyRole::Owner(collateral_id) => {
+        SecurityProviderRole::Guarantor => writer.u8(1),
+        SecurityProviderRole::Member => writer.u8(2),
+        SecurityProviderRole::Owner(collateral_id) => {
             writer.u8(3);
             writer.u128(collateral_id);
         }
@@ -50,9 +51,9 @@ pub(in crate::microfinance) fn read_link(reader: &mut FieldReader<'_>) -> Option
         borrower: reader.account()?,
         product_id: reader.u128()?,
         role: match reader.u8()? {
-            1 => PartyRole::Guarantor,
-            2 => PartyRole::Member,
-            3 => PartyRole::Owner(reader.u128()?),
+            1 => SecurityProviderRole::Guarantor,
+            2 => SecurityProviderRole::Member,
+            3 => SecurityProviderRole::Owner(reader.u128()?),
             _ => return None,
         },
     })
@@ -199,7 +200,8 @@ impl CrossShardLoanSecurity {
         let unacknowledged = (0..reader.u32()?).map(|_| read_link(reader)).collect::<Option<_>>()?;
         let mut state = Self { confirmed, links, unacknowledged, ..Self::default() };
         for _ in 0..reader.u32()? {
-            let commitment = PartyCommitment { link: read_link(reader)?, applied: read_request(reader)? };
+            let commitment =
+                SecurityProviderCommitment { link: read_link(reader)?, applied: read_request(reader)? };
             let key = commitment.link.commitment_key();
             state.commitments.insert(key, commitment);
             state.revalued.extend(reader.flag()?.then_some(key));

@@ -2,11 +2,11 @@
 //! disbursed.
 
 use super::limits::{DrawLimitInputs, check_amount_in_product_range};
-use super::{CompactLoanTarget, LoanPlan, LoanPlanner, RegisterUpdate, Status};
+use super::{CompactLoanTarget, LoanPlan, LoanPlanner, LoanRegisterUpdate, Status};
 use crate::loan::compact::{CompactLoan, CompactLoanState};
 use crate::loan::control::Position;
 use crate::loan::event::{Event, EventKind};
-use crate::loan::event_behaviours::EventBehaviours;
+use crate::loan::event_behaviours::EventBehaviourVersions;
 use crate::loan::loans::Loans;
 use crate::loan::money::Money;
 use crate::loan::order::{LoanId, LoanOrder, Opening};
@@ -65,7 +65,9 @@ impl LoanPlanner<'_> {
             loan.into_owned()
         } else {
             let account = self.check_account(opening.account_id, product)?;
-            if let Some(plan) = self.plan_new_compact((opening, account), product, amount, (on, today))? {
+            if let Some(plan) =
+                self.plan_new_compact_loan((opening, account), product, amount, (on, today))?
+            {
                 return Ok(plan);
             }
             self.new_loan(operation, opening, product)?
@@ -78,7 +80,7 @@ impl LoanPlanner<'_> {
             self.loans.behaviour,
         );
         loan.contract.subsidy_room = self.loans.claimable_subsidy(&loan, product, on)?;
-        let evaluation = self.loans.evaluate_within_cap(&mut loan, product, today)?;
+        let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today)?;
         let draws = draw_amounts(&loan);
         let drawn = draws.iter().copied().sum();
         let used = match self.loans.product(loan.product_id).map(|product| product.line) {
@@ -118,10 +120,10 @@ impl LoanPlanner<'_> {
             events: Vec::new(),
             posted: Position::default(),
             unbilled: UnbilledAccrual::default(),
-            first_unpaid_on: None,
+            oldest_unpaid_due_date: None,
             subsidy_held: Money::ZERO,
             behaviour: self.loans.behaviour,
-            event_behaviours: EventBehaviours::default(),
+            event_behaviours: EventBehaviourVersions::default(),
         })
     }
 
@@ -132,7 +134,7 @@ impl LoanPlanner<'_> {
     }
 
     /// Plans a new loan in compact state, on terms that are already stored as an agreement.
-    pub(super) fn plan_new_compact(
+    pub(super) fn plan_new_compact_loan(
         &self,
         (opening, account): (&Opening, AccountSlot),
         product: &Product,
@@ -144,12 +146,14 @@ impl LoanPlanner<'_> {
         let agreement_index =
             register.agreements.find_number(product.id, version, &opening.terms, self.loans.behaviour);
         let Some(agreement_index) = agreement_index else { return Ok(None) };
-        let Some(ordinary) = &register.agreements.get(agreement_index).ordinary else { return Ok(None) };
+        let Some(compact_terms) = &register.agreements.get(agreement_index).compact_terms else {
+            return Ok(None);
+        };
         let target = CompactLoanTarget::New { agreement: agreement_index, account };
-        if !ordinary.can_calculate_schedule(amount, on) {
+        if !compact_terms.can_calculate_schedule(amount, on) {
             return Ok(None);
         }
-        let mut run = CompactLoan::load(CompactLoanState::new(amount, on), ordinary);
+        let mut run = CompactLoan::load(CompactLoanState::new(amount, on), compact_terms);
         run.advance_to(today);
         let (account_id, region) = (opening.account_id, opening.facts.region);
         let draw = DrawLimitInputs {
@@ -163,10 +167,10 @@ impl LoanPlanner<'_> {
         };
         self.check_disbursement_limits(product.id, &draw)?;
         let unbilled = (UnbilledAccrual::default(), run.unbilled_accrual());
-        let entry = RegisterUpdate::CompactState {
+        let entry = LoanRegisterUpdate::CompactState {
             target,
             compact: run.compact,
-            wakes_on: run.next_change_date(),
+            next_processing_day: run.next_change_date(),
             unbilled,
         };
         let external = Some((account, -amount));

@@ -84,7 +84,7 @@ impl LoanPlanner<'_> {
             let past = rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on <= on).count();
             let total = periods.saturating_add(u16::try_from(past).unwrap_or(u16::MAX));
             is_term_outside = all_exclude(&|product| {
-                product.periods.is_below(total) || is_too_long(product, periods, period)
+                product.periods.is_below(total) || exceeds_product_term_limit(product, periods, period)
             });
         }
         let ends_too_late = maturity_after_event(loan, kind, on).is_some_and(|maturity| {
@@ -126,8 +126,8 @@ impl LoanPlanner<'_> {
         } else {
             None
         };
-        let exposure = versions.exposure + Money::new(versions.elsewhere[0]);
-        let borrowers = i128::from(versions.borrowers).saturating_add(versions.elsewhere[1]);
+        let exposure = versions.exposure + Money::new(versions.remote_usage[0]);
+        let borrowers = i128::from(versions.borrowers).saturating_add(versions.remote_usage[1]);
         if owed.is_none() && limits.borrowers.is_some_and(|limit| borrowers >= i128::from(limit)) {
             return Err(Status::ExceedsBorrowers);
         }
@@ -193,7 +193,7 @@ fn maturity_limit(product: &Product, loan: &Loan, on: Day) -> Option<Day> {
 
 /// Returns whether a new schedule is longer than a product allows. If its period differs from the one that
 /// the product fixes, the lengths of time are compared.
-fn is_too_long(product: &Product, periods: u16, period: Option<Period>) -> bool {
+fn exceeds_product_term_limit(product: &Product, periods: u16, period: Option<Period>) -> bool {
     let (Some(periods_max), Some(fixed), Some(period)) = (product.periods.max, product.terms.period, period)
     else {
         return product.periods.is_above(periods);

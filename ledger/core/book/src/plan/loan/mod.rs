@@ -8,9 +8,9 @@ mod state;
 
 use crate::account::AccountFlags;
 use crate::accounts::Accounts;
-use crate::bank_ids::{Originator, is_bank_id};
+use crate::bank_ids::{Originator, is_bank_generated_id};
 use crate::loan::allocation::InAdvance;
-use crate::loan::compact::{CompactLoanState, CompactRepayment, CompactStep, PrecalculatedRepayment};
+use crate::loan::compact::{CompactLoanChange, CompactLoanState, CompactRepayment, PrecalculatedRepayment};
 use crate::loan::control::{Position, Role, control_account};
 use crate::loan::event::{Event, EventId, EventKind};
 use crate::loan::loans::{LoanEvaluation, Loans};
@@ -43,7 +43,7 @@ pub(crate) struct LoanPlan {
     /// The business date, which the operation sets if it is the first event.
     pub(crate) today: Day,
     /// The register update.
-    pub(crate) entry: RegisterUpdate,
+    pub(crate) entry: LoanRegisterUpdate,
 }
 
 /// The register update for an operation.
@@ -51,12 +51,12 @@ pub(crate) struct LoanPlan {
     clippy::large_enum_variant,
     reason = "the large variant is the common one and lives for only one event"
 )]
-pub(crate) enum RegisterUpdate {
+pub(crate) enum LoanRegisterUpdate {
     /// A new or updated compact state.
     CompactState {
         target: CompactLoanTarget,
         compact: CompactLoanState,
-        wakes_on: Option<Day>,
+        next_processing_day: Option<Day>,
         /// The loan's unbilled interest before and after the operation.
         unbilled: (UnbilledAccrual, UnbilledAccrual),
     },
@@ -89,7 +89,7 @@ impl LoanPlan {
     ) -> Self {
         let change = evaluation.position.since(&loan.posted);
         let product_id = loan.product_id;
-        let entry = RegisterUpdate::Expanded {
+        let entry = LoanRegisterUpdate::Expanded {
             loan: Box::new(loan),
             evaluation: Box::new(evaluation.clone()),
             reverses,
@@ -124,11 +124,11 @@ impl LoanPlanner<'_> {
         let accruals =
             &self.loans.products.get(&plan.product_id).expect("a planned event's product exists").accruals;
         let (before, after) = match &plan.entry {
-            RegisterUpdate::CompactState { unbilled: (before, after), .. } => (before, after),
-            RegisterUpdate::Expanded { loan, evaluation, .. } => (&loan.unbilled, &evaluation.unbilled),
+            LoanRegisterUpdate::CompactState { unbilled: (before, after), .. } => (before, after),
+            LoanRegisterUpdate::Expanded { loan, evaluation, .. } => (&loan.unbilled, &evaluation.unbilled),
         };
-        let [before, after] =
-            [before, after].map(|unbilled| unbilled.without_later_balances(plan.today, self.loans.behaviour));
+        let [before, after] = [before, after]
+            .map(|unbilled| unbilled.without_balances_starting_after(plan.today, self.loans.behaviour));
         plan.accrued = accruals.total_change_if_replaced(&before, &after, plan.today);
         Ok(plan)
     }
@@ -136,7 +136,7 @@ impl LoanPlanner<'_> {
     /// Returns how much a plan raises the gain on the loan's sale. Besides the sale, a reversal or a backdated
     /// event can change it.
     fn sale_gain_change(&self, plan: &LoanPlan) -> Money {
-        let RegisterUpdate::Expanded { loan, reverses, .. } = &plan.entry else { return Money::ZERO };
+        let LoanRegisterUpdate::Expanded { loan, reverses, .. } = &plan.entry else { return Money::ZERO };
         let has_price =
             |loan: &Loan| loan.events.iter().any(|event| matches!(event.kind, EventKind::SellAt { .. }));
         if reverses.is_none() && !has_price(loan) {
@@ -249,7 +249,7 @@ impl LoanPlanner<'_> {
     ) -> Result<LoanPlan, Status> {
         let loan = self.loans.loan(operation.loan_id, self.accounts).ok_or(Status::LoanNotFound)?;
         let event = self.loans.register.events.find_slot(event_id).ok_or(Status::EventNotFound)?;
-        let reversed = self.loans.register.order_at(event, self.accounts);
+        let reversed = self.loans.register.operation_at(event, self.accounts);
         if reversed.loan_id != operation.loan_id {
             return Err(Status::EventHasDifferentLoan);
         }
@@ -257,7 +257,8 @@ impl LoanPlanner<'_> {
             return Err(Status::LineDrawn);
         }
         // A repricing cannot be reversed, because day-end would apply it again. Staff set another rate instead.
-        let is_repricing = matches!(reversed.act, LoanAction::Reschedule(_)) && is_bank_id(event_id);
+        let is_repricing =
+            matches!(reversed.act, LoanAction::Reschedule(_)) && is_bank_generated_id(event_id);
         if is_repricing || matches!(reversed.act, LoanAction::Reverse { .. }) {
             return Err(Status::EventNotReversible);
         }
@@ -293,7 +294,7 @@ impl LoanPlanner<'_> {
                 self.loans.claimable_subsidy(&loan, product, today).map_err(reversal_status)?;
         }
         let evaluation =
-            self.loans.evaluate_within_cap(&mut loan, product, today).map_err(reversal_status)?;
+            self.loans.evaluate_within_subsidy_cap(&mut loan, product, today).map_err(reversal_status)?;
         let is_draw = matches!(reversed.act, LoanAction::Disburse(_));
         let moved = if is_draw { net_disbursement(&loan, amount) } else { amount };
         let external = direction.map(|is_debit| (account, if is_debit { moved } else { -moved }));
@@ -320,11 +321,11 @@ impl LoanPlanner<'_> {
             None => None,
         };
         if let LoanAction::Repay { in_advance, .. } = &operation.act
-            && let Some(CompactStep { change, compact, wakes_on, unbilled }) =
+            && let Some(CompactLoanChange { change, compact, next_processing_day, unbilled }) =
                 self.plan_compact_repayment(slot, amount, *in_advance, (on, today))?
         {
             let target = CompactLoanTarget::Existing(slot);
-            let entry = RegisterUpdate::CompactState { target, compact, wakes_on, unbilled };
+            let entry = LoanRegisterUpdate::CompactState { target, compact, next_processing_day, unbilled };
             return Ok(LoanPlan {
                 product_id: product.id,
                 change: change.to_position(),
@@ -345,7 +346,7 @@ impl LoanPlanner<'_> {
         {
             loan.contract.subsidy_room = self.loans.claimable_subsidy(&loan, product, on)?;
         }
-        let evaluation = self.loans.evaluate_within_cap(&mut loan, product, today)?;
+        let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today)?;
         // A change that is impossible is reported before one that the product does not allow.
         within_limits?;
         Ok(LoanPlan::for_expanded_loan(loan, &evaluation, external, None, today))
@@ -358,7 +359,7 @@ impl LoanPlanner<'_> {
         amount: Money,
         in_advance: Option<InAdvance>,
         (on, today): (Day, Day),
-    ) -> Result<Option<CompactStep>, Status> {
+    ) -> Result<Option<CompactLoanChange>, Status> {
         let register = &self.loans.register;
         let repayment = CompactRepayment {
             amount,

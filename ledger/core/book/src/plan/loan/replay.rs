@@ -7,7 +7,7 @@
 //! An unbalanced plan is rejected in every behaviour version, because posting it would fail. Earlier versions
 //! accepted any balanced plan, and their logs still contain such events.
 
-use super::{LoanPlan, LoanPlanner, RegisterUpdate, Status};
+use super::{LoanPlan, LoanPlanner, LoanRegisterUpdate, Status};
 use crate::loan::event::{Event, EventKind};
 use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOrder};
@@ -33,7 +33,7 @@ impl LoanPlanner<'_> {
         // After a negotiated settlement, any operation except its reversal would alter the approved amount forgiven.
         let is_earlier_settlement =
             |event: &Event| matches!(event.kind, EventKind::Settle { .. }) && event.id != operation.id;
-        if let RegisterUpdate::Expanded { loan, .. } = &plan.entry
+        if let LoanRegisterUpdate::Expanded { loan, .. } = &plan.entry
             && loan.events.iter().any(is_earlier_settlement)
         {
             return Err(if is_reversal { Status::LaterEventsRestOnIt } else { Status::LoanClosed });
@@ -41,9 +41,9 @@ impl LoanPlanner<'_> {
         if is_balanced && !self.loans.behaviour.checks_events_in_date_order() {
             return Ok(());
         }
-        if let RegisterUpdate::Expanded { loan, .. } = &plan.entry
+        if let LoanRegisterUpdate::Expanded { loan, .. } = &plan.entry
             && let Err(status) = check_event_sequence(&loan.events)
-            && self.was_consistent(operation, loan)
+            && self.had_consistent_event_history(operation, loan)
         {
             let reports_dependency = is_reversal && self.loans.behaviour.reports_dependent_events();
             return Err(if reports_dependency { Status::LaterEventsRestOnIt } else { status });
@@ -57,7 +57,7 @@ impl LoanPlanner<'_> {
 
     /// Returns whether the events were consistent before this operation. An inconsistency accepted by an
     /// older behaviour version must not block all later events.
-    fn was_consistent(&self, operation: &LoanOrder, loan: &Loan) -> bool {
+    fn had_consistent_event_history(&self, operation: &LoanOrder, loan: &Loan) -> bool {
         let existing = self.loans.loan(operation.loan_id, self.accounts);
         existing.is_none_or(|existing| {
             existing.events.len() != loan.events.len() && check_event_sequence(&existing.events).is_ok()

@@ -40,7 +40,7 @@ impl Receivables {
                 continue;
             }
             if assignment.from == holder && assignment.kind() != Some(Hand::Confirmed) {
-                move_reversed_to_front(&mut held, &assignment);
+                move_reversed_part_to_front(&mut held, &assignment);
                 reduce_parts_oldest_first(&mut held, assignment.amount);
             }
             if assignment.to == holder && assignment.kind() != Some(Hand::Paid) {
@@ -106,7 +106,7 @@ impl Receivables {
                 continue;
             }
             let earned = self.discounts.entry(holder).or_default();
-            earned.replace_lines(&before, &after);
+            earned.replace_discount_accruals(&before, &after);
             earned.due = earned.due.saturating_add(gain);
             if earned.is_empty() {
                 self.discounts.remove(&holder);
@@ -130,7 +130,12 @@ impl Receivables {
 
     /// Separates the discounts on claims whose debtors move to another shard from the rest. The income earned
     /// on them by `day` moves with them.
-    pub(crate) fn split_discounts(&mut self, moves: impl Fn(AccountId) -> bool, is_parent: bool, day: i32) {
+    pub(crate) fn divide_discounts_for_shard_split(
+        &mut self,
+        moves: impl Fn(AccountId) -> bool,
+        is_parent: bool,
+        day: i32,
+    ) {
         if self.discounts.is_empty() {
             return;
         }
@@ -151,7 +156,7 @@ impl Receivables {
             let lines = moved.remove(holder).unwrap_or_default();
             let moved_income = earned_by(&lines, day);
             if is_parent {
-                earned.replace_lines(&lines, &DiscountsByAccrualPeriod::new());
+                earned.replace_discount_accruals(&lines, &DiscountsByAccrualPeriod::new());
                 earned.posted = earned.posted.saturating_sub(moved_income);
             } else {
                 *earned = EarnedDiscounts { lines, posted: moved_income, due: 0 };
@@ -162,7 +167,7 @@ impl Receivables {
 }
 
 /// If an assignment reverses a sale, moves the part bought in that sale to the front, so that it is removed first.
-fn move_reversed_to_front(held: &mut VecDeque<PurchasedClaimPart>, assignment: &Assignment) {
+fn move_reversed_part_to_front(held: &mut VecDeque<PurchasedClaimPart>, assignment: &Assignment) {
     let is_reversed = |part: &PurchasedClaimPart| {
         assignment.has_state_flag(FLAG_CANCELS_DISCOUNT)
             && rejected_attempts_before(TransferId::new(assignment.id), TransferId::new(part.id)).is_some()

@@ -4,14 +4,14 @@
 use super::super::{Journal, JournalError, SealedSnapshot, locate_record};
 use super::EntriesQuery;
 use crate::segment::{
-    BLOCK_RECORDS, Segment, SegmentAccount, SegmentReader, timestamps_overlap, u32_to_usize, usize_to_u32,
+    RECORDS_PER_BLOCK, Segment, SegmentAccount, SegmentReader, timestamps_overlap, u32_to_usize, usize_to_u32,
 };
 use fen_book::{Balances, RecordNumber, Timestamp};
 use std::ops::Range;
 use std::sync::Arc;
 
 /// Number of segments to probe before falling back to the chain.
-pub(super) const PROBES_MAX: u32 = 8;
+pub(super) const SEGMENT_PROBES_MAX: u32 = 8;
 
 /// Whether balances are tracked during iteration.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -21,10 +21,10 @@ pub(super) enum BalanceTracking {
 }
 
 /// A segment that has entries for the account, or the error from reading it.
-pub(super) type SegmentHit = Result<(SegmentReader, SegmentAccount), JournalError>;
+pub(super) type SegmentWithAccount = Result<(SegmentReader, SegmentAccount), JournalError>;
 
 /// The immutable context of an iteration.
-pub(super) struct WalkContext<'a> {
+pub(super) struct EntryScanContext<'a> {
     journal: &'a Journal,
     view: Arc<SealedSnapshot>,
     pub(super) query: EntriesQuery,
@@ -54,7 +54,7 @@ fn segments_in_range(view: &SealedSnapshot, query: &EntriesQuery) -> Range<u32> 
     first..end
 }
 
-impl<'a> WalkContext<'a> {
+impl<'a> EntryScanContext<'a> {
     pub(super) fn new(journal: &'a Journal, query: EntriesQuery, tracking: BalanceTracking) -> Self {
         let view = journal.sealed_snapshot();
         let segments = segments_in_range(&view, &query);
@@ -72,13 +72,13 @@ impl<'a> WalkContext<'a> {
 
     /// Returns the starting point in the chain: the newest requested segment that contains the account or
     /// cannot be read.
-    pub(super) fn chain_start(&self) -> Option<u32> {
+    pub(super) fn segment_chain_start(&self) -> Option<u32> {
         let newest = self.query.newest_chunk?.min(usize_to_u32(self.view.segments.len()).checked_sub(1)?);
         let last = self.segments.end.checked_sub(1)?;
         if last >= newest {
             return Some(newest);
         }
-        let lowest = last.saturating_sub(PROBES_MAX);
+        let lowest = last.saturating_sub(SEGMENT_PROBES_MAX);
         let contains_account = |number: &u32| !matches!(self.probe_segment(*number), Ok(None));
         if let Some(found) = (lowest..=last).rev().find(contains_account) {
             return Some(found);
@@ -100,7 +100,7 @@ impl<'a> WalkContext<'a> {
         &self,
         from: Option<u32>,
         first: u32,
-    ) -> Option<(Option<u32>, SegmentHit)> {
+    ) -> Option<(Option<u32>, SegmentWithAccount)> {
         let mut cursor = from;
         while let Some(number) = cursor.filter(|number| *number >= first) {
             match self.probe_segment(number) {
@@ -113,9 +113,9 @@ impl<'a> WalkContext<'a> {
     }
 
     /// Collects the chain's segments down to `first`.
-    pub(super) fn collect_chain(&self, first: u32) -> Vec<Result<u32, JournalError>> {
+    pub(super) fn collect_segment_chain(&self, first: u32) -> Vec<Result<u32, JournalError>> {
         let mut numbers = Vec::new();
-        let mut cursor = self.chain_start();
+        let mut cursor = self.segment_chain_start();
         while let Some((next, found)) = self.follow_segment_chain(cursor, first) {
             numbers.push(found.map(|(reader, _)| reader.segment().number()));
             cursor = next;
@@ -125,7 +125,7 @@ impl<'a> WalkContext<'a> {
 
     /// Returns whether a block must be read: it may match the query, or the running balances depend on it.
     pub(super) fn is_block_needed(&self, segment: &Segment, block: u8) -> bool {
-        let records = u64::from(usize_to_u32(BLOCK_RECORDS));
+        let records = u64::from(usize_to_u32(RECORDS_PER_BLOCK));
         let first = segment.first_record_number().get() + u64::from(block) * records;
         let needs_earlier_blocks = self.tracking == BalanceTracking::Balances && !self.query.filter.reversed;
         let (from, min) = if needs_earlier_blocks {
@@ -144,7 +144,7 @@ impl<'a> WalkContext<'a> {
     /// next entry.
     pub(super) fn closing_balances(&self, number: u32) -> Option<Balances> {
         let newest = self.query.newest_chunk?.min(usize_to_u32(self.view.segments.len()).checked_sub(1)?);
-        for next in (number + 1..=newest).take(u32_to_usize(PROBES_MAX)) {
+        for next in (number + 1..=newest).take(u32_to_usize(SEGMENT_PROBES_MAX)) {
             if let Some((_, account)) = self.probe_segment(next).ok()? {
                 return Some(account.opening);
             }

@@ -2,14 +2,14 @@
 
 use super::super::balance::{account_side_in_row, apply_row, revert_row};
 use super::super::{FoundRecord, JournalError};
-use super::context::{BalanceTracking, WalkContext};
-use crate::segment::{BLOCK_RECORDS, RecordBlock, SegmentAccount, SegmentReader, field, usize_to_u32};
+use super::context::{BalanceTracking, EntryScanContext};
+use crate::segment::{RECORDS_PER_BLOCK, RecordBlock, SegmentAccount, SegmentReader, field, usize_to_u32};
 use fen_book::movement::AccountSide;
 use fen_book::{AccountFilter, Balances, RecordNumber, Transfer};
 use std::collections::VecDeque;
 
 /// Number of entries read ahead per segment, plus the rest of the last block.
-const READ_AHEAD_MAX: usize = 1_024;
+const READ_AHEAD_ENTRIES_MAX: usize = 1_024;
 
 /// A transfer, with the account's balances after it if they are tracked.
 pub(super) struct EntryWithBalances {
@@ -18,7 +18,7 @@ pub(super) struct EntryWithBalances {
 }
 
 /// The iteration state for one segment.
-pub(super) struct SegmentVisit {
+pub(super) struct SegmentEntryCursor {
     reader: SegmentReader,
     account: SegmentAccount,
     /// The remaining blocks. The next one is last.
@@ -29,11 +29,11 @@ pub(super) struct SegmentVisit {
     pub(super) ready: VecDeque<Result<EntryWithBalances, JournalError>>,
 }
 
-impl SegmentVisit {
+impl SegmentEntryCursor {
     /// Starts on a segment. When newest first, `carried_balances` holds the account's balances after the
     /// segment, if known, and is updated to its balances before it.
     pub(super) fn start_segment(
-        context: &WalkContext<'_>,
+        context: &EntryScanContext<'_>,
         mut reader: SegmentReader,
         account: SegmentAccount,
         carried_balances: &mut Option<Balances>,
@@ -53,7 +53,7 @@ impl SegmentVisit {
             };
             running = before;
             if let Some((number, error)) = corrupt_block {
-                if let Some(from_end) = balances_from_end(context, &mut reader, &account, next) {
+                if let Some(from_end) = balances_calculated_backwards(context, &mut reader, &account, next) {
                     // The corruption is reported when the iteration reaches it.
                     running = from_end;
                 } else {
@@ -66,15 +66,15 @@ impl SegmentVisit {
     }
 
     /// Buffers entries ahead of the consumer.
-    pub(super) fn read_ahead(&mut self, context: &WalkContext<'_>) {
-        while self.ready.len() < READ_AHEAD_MAX && self.read_next_block(context) {}
+    pub(super) fn read_ahead(&mut self, context: &EntryScanContext<'_>) {
+        while self.ready.len() < READ_AHEAD_ENTRIES_MAX && self.read_next_block(context) {}
     }
 
     /// Buffers the entries of the next block. Returns `false` after the last block.
-    pub(super) fn read_next_block(&mut self, context: &WalkContext<'_>) -> bool {
+    pub(super) fn read_next_block(&mut self, context: &EntryScanContext<'_>) -> bool {
         let Some(number) = self.blocks.pop() else { return false };
         let first = self.reader.segment().first_record_number().get()
-            + u64::from(number) * u64::from(usize_to_u32(BLOCK_RECORDS));
+            + u64::from(number) * u64::from(usize_to_u32(RECORDS_PER_BLOCK));
         let mut rows = match self.reader.load_account_rows(u32::from(number), self.account.reference) {
             Ok(rows) => rows,
             Err(error) => {
@@ -111,7 +111,7 @@ impl SegmentVisit {
     }
 
     /// Skips an unreadable block. The balances beyond it are calculated from the other end of the segment.
-    fn skip_block(&mut self, context: &WalkContext<'_>, number: u8, error: JournalError) {
+    fn skip_block(&mut self, context: &EntryScanContext<'_>, number: u8, error: JournalError) {
         self.ready.push_back(Err(error));
         if context.tracking == BalanceTracking::Nothing {
             return;
@@ -124,7 +124,7 @@ impl SegmentVisit {
                 self.blocks.retain(|block| *block < number);
             }
         } else if let Some(from_end) =
-            balances_from_end(context, &mut self.reader, &self.account, u16::from(number) + 1)
+            balances_calculated_backwards(context, &mut self.reader, &self.account, u16::from(number) + 1)
         {
             self.running = from_end;
         } else {
@@ -135,8 +135,8 @@ impl SegmentVisit {
 
 /// Returns the account's balances before the first record of block `end`, calculated backwards from its
 /// balances after the segment. Returns `None` if those are unknown or an intervening block cannot be read.
-fn balances_from_end(
-    context: &WalkContext<'_>,
+fn balances_calculated_backwards(
+    context: &EntryScanContext<'_>,
     reader: &mut SegmentReader,
     account: &SegmentAccount,
     end: u16,
@@ -166,7 +166,7 @@ pub(super) fn balances_before(
     let mut balances = account.opening;
     for number in account.blocks.iter().take_while(|number| u16::from(*number) < end) {
         if let Err(error) =
-            apply_leading_rows(&mut balances, reader, number, account.reference, BLOCK_RECORDS)
+            apply_leading_rows(&mut balances, reader, number, account.reference, RECORDS_PER_BLOCK)
         {
             return (balances, Some((number, error)));
         }
@@ -204,9 +204,9 @@ fn matches_filter(filter: &AccountFilter, block: &RecordBlock, row: usize, side:
         && is_transfer(block, row)
         && timestamp >= filter.timestamp_min
         && (filter.timestamp_max.is_zero() || timestamp <= filter.timestamp_max)
-        && equal(field::CODE, u64::from(filter.code))
-        && equal(field::USER_DATA_32, u64::from(filter.user_data_32))
-        && equal(field::USER_DATA_64, filter.user_data_64)
+        && equal(field::CODE_COLUMN, u64::from(filter.code))
+        && equal(field::USER_DATA_32_COLUMN, u64::from(filter.user_data_32))
+        && equal(field::USER_DATA_64_COLUMN, filter.user_data_64)
         && (filter.user_data_128 == 0 || block.user_data_128(row) == filter.user_data_128)
 }
 

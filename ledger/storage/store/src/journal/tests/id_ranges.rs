@@ -34,7 +34,7 @@ fn assert_lookups_match(journal: &Journal, numbers: &BTreeMap<TransferId, u64>, 
 }
 
 #[test]
-fn ranges_change_no_lookup() {
+fn id_ranges_do_not_change_lookup_results() {
     let (disk, journal, numbers) = seal_with_ids(&[
         &|position| 3 + position * 4,
         // Ids between those of the first segment.

@@ -4,12 +4,12 @@ use super::*;
 use proptest::prelude::*;
 
 /// Returns a disk with a log of a few segments, and the names of its segment files.
-fn written_log(settled: bool) -> (MemoryDisk, Vec<String>) {
+fn disk_with_sample_log(settled: bool) -> (MemoryDisk, Vec<String>) {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
     write(&mut opened.wal, 0..30, 3).unwrap();
     if settled {
-        opened.wal.commit_and_settle().unwrap();
+        opened.wal.commit_and_mark_complete().unwrap();
     }
     disk.simulate_power_loss(0);
     let names = disk.list(Path::new(WAL_DIRECTORY)).unwrap();
@@ -33,7 +33,7 @@ fn read_file_bytes(disk: &MemoryDisk, name: &str) -> Vec<u8> {
 /// bytes or loses settled data.
 #[test]
 fn bit_flips_never_change_recovered_entries() {
-    let (disk, names) = written_log(true);
+    let (disk, names) = disk_with_sample_log(true);
     for name in &names {
         let bytes = read_file_bytes(&disk, name);
         let mut detected = 0;
@@ -65,8 +65,8 @@ fn restore(disk: &MemoryDisk, name: &str, bytes: &[u8]) {
 }
 
 #[test]
-fn corrupt_unsettled_batch_is_truncated_and_reported() {
-    let (disk, _) = written_log(false);
+fn corrupt_batch_without_completion_marker_is_truncated_and_reported() {
+    let (disk, _) = disk_with_sample_log(false);
     let mut opened = open(&disk).unwrap();
     write(&mut opened.wal, 30..31, 1).unwrap();
     let position = opened.wal.append(&sample_entry(31, b"the last word")).unwrap();
@@ -93,7 +93,7 @@ fn misplaced_batch_is_corruption() {
         offsets.push(u64::from(opened.wal.append(&sample_entry(index, &body)).unwrap().offset));
         opened.wal.commit().unwrap();
     }
-    opened.wal.commit_and_settle().unwrap();
+    opened.wal.commit_and_mark_complete().unwrap();
     disk.simulate_power_loss(0);
     let name = "00000000000000000001.wal";
     let bytes = read_file_bytes(&disk, name);
@@ -138,7 +138,7 @@ fn segment_from_a_divergent_log_is_corruption() {
 
 #[test]
 fn missing_segment_is_reported() {
-    let (disk, names) = written_log(true);
+    let (disk, names) = disk_with_sample_log(true);
     assert!(names.len() > 2);
     disk.remove(&path(&names[1])).unwrap();
     let error = open(&disk).err().unwrap();
@@ -147,7 +147,7 @@ fn missing_segment_is_reported() {
 
 #[test]
 fn truncated_segment_is_corruption() {
-    let (disk, names) = written_log(true);
+    let (disk, names) = disk_with_sample_log(true);
     let bytes = read_file_bytes(&disk, &names[0]);
     disk.remove(&path(&names[0])).unwrap();
     for length in [0, 10, 4096, 5000, 20_000] {
@@ -161,7 +161,7 @@ fn truncated_segment_is_corruption() {
 
 #[test]
 fn foreign_log_is_rejected() {
-    let (disk, _) = written_log(true);
+    let (disk, _) = disk_with_sample_log(true);
     let other = WalOptions { identity: 100, ..small_segment_options() };
     let error = open_from(&|| Arc::new(disk.clone()), &other, 1).err().unwrap();
     assert!(matches!(error, WalError::Foreign { found: 99, expected: 100, .. }), "{error}");
@@ -191,7 +191,7 @@ fn reading_one_entry_verifies_it() {
 
 /// Returns the offset of the last non-empty block. In a settled log, this is the marker that proves the last
 /// batch complete.
-fn content_end(disk: &MemoryDisk, name: &str) -> usize {
+fn last_written_block_offset(disk: &MemoryDisk, name: &str) -> usize {
     let bytes = read_file_bytes(disk, name);
     let last = bytes.iter().rposition(|byte| *byte != 0).unwrap();
     last - last % 4096
@@ -215,9 +215,9 @@ proptest! {
         offset in 0..30_000_usize,
         garbage in proptest::collection::vec(any::<u8>(), 1..600),
     ) {
-        let (disk, names) = written_log(true);
+        let (disk, names) = disk_with_sample_log(true);
         let file = disk.open(&path(&names[segment.min(names.len() - 1)])).unwrap();
-        let marker_offset = content_end(&disk, names.last().unwrap());
+        let marker_offset = last_written_block_offset(&disk, names.last().unwrap());
         file.write_at(&garbage, offset as u64).unwrap();
         if let Ok(opened) = open(&disk) {
             let is_marker_intact = segment + 1 < names.len() || offset + garbage.len() <= marker_offset;
@@ -228,11 +228,11 @@ proptest! {
     /// Copies parts of the log itself to wrong offsets.
     #[test]
     fn misdirected_frames_are_rejected(from in 0..480_usize, to in 0..480_usize, blocks in 1..64_usize) {
-        let (disk, names) = written_log(true);
+        let (disk, names) = disk_with_sample_log(true);
         let name = names.last().unwrap();
         let bytes = read_file_bytes(&disk, name);
         let chunk = &bytes[from * 64..(from * 64 + blocks * 64).min(bytes.len())];
-        let marker_offset = content_end(&disk, name);
+        let marker_offset = last_written_block_offset(&disk, name);
         disk.open(&path(name)).unwrap().write_at(chunk, to as u64 * 64).unwrap();
         if let Ok(opened) = open(&disk) {
             prop_assert!(is_complete_except_last_batch(&opened, to * 64 + chunk.len() <= marker_offset));

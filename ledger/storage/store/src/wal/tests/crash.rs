@@ -39,7 +39,7 @@ fn run_session(disk: &MemoryDisk, run: &mut WriteProgress, entries: u64) -> Resu
             run.committed = index + 1;
         }
         if index % 10 == 9 {
-            opened.wal.commit_and_settle()?;
+            opened.wal.commit_and_mark_complete()?;
             run.committed = index + 1;
         }
         if index % 25 == 24 {
@@ -155,7 +155,7 @@ fn failed_commit_poisons_the_log() {
             assert!(error.to_string().contains("the log stopped after an error (writing"), "{error}");
         };
         poisoned(opened.wal.commit());
-        poisoned(opened.wal.commit_and_settle());
+        poisoned(opened.wal.commit_and_mark_complete());
         poisoned(opened.wal.append(&sample_entry(4, b"")).map(|_| ()));
         poisoned(opened.wal.append_control(&WalControl::Forget { group: TEST_GROUP }).map(|_| ()));
         poisoned(opened.wal.release_segments(SegmentNumber::FIRST));

@@ -2,43 +2,51 @@
 
 use crate::book::Book;
 use crate::loan::money::Money;
-use crate::microfinance::remote::{PartyRole, SecurityLink, SecurityLinkReport, SecurityLinkRequest};
+use crate::microfinance::remote::{
+    SecurityLink, SecurityLinkReport, SecurityLinkRequest, SecurityProviderRole,
+};
 use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
 
 impl Book {
     /// Returns the amount that a party has guaranteed or pledged, and the part of it that counts now.
-    pub(super) fn link_amounts(&self, link: &SecurityLink) -> Option<(Money, Money)> {
+    pub(super) fn security_link_amounts(&self, link: &SecurityLink) -> Option<(Money, Money)> {
         let security = self.microfinance.secured.get(&link.loan_id)?;
         match link.role {
-            PartyRole::Guarantor => security.guarantees.get(&link.party).map(|one| (one.amount, one.held)),
-            PartyRole::Owner(id) => {
+            SecurityProviderRole::Guarantor => {
+                security.guarantees.get(&link.party).map(|one| (one.amount, one.held))
+            }
+            SecurityProviderRole::Owner(id) => {
                 let amount = *security.pledges.get(&(link.party, id))?;
                 Some((amount, if security.is_owed { amount } else { Money::ZERO }))
             }
-            PartyRole::Member => None,
+            SecurityProviderRole::Member => None,
         }
     }
 
     /// Sends the next request to a party on another shard, if anything has changed since the last one.
-    pub(in crate::apply::microfinance) fn sync_remote_link(&mut self, link: SecurityLink) {
+    pub(in crate::apply::microfinance) fn sync_remote_security_link(&mut self, link: SecurityLink) {
         if !self.is_local_account(link.party) {
             // After a split moves a party away from the borrower, the party's hold already exists but no request
             // was ever sent. Send the first one even if nothing has changed.
-            let is_new = link.role != PartyRole::Member
-                && self.microfinance.remote.link_state(&link).request.sequence == 0;
-            self.queue_link_request(link, is_new);
+            let is_new = link.role != SecurityProviderRole::Member
+                && self.microfinance.remote.security_link_state(&link).request.sequence == 0;
+            self.queue_security_request(link, is_new);
         }
     }
 
     /// Requests a payment of `amount` from a party on another shard.
-    pub(in crate::apply::microfinance) fn call_remote_party(&mut self, link: SecurityLink, amount: Money) {
+    pub(in crate::apply::microfinance) fn request_remote_party_payment(
+        &mut self,
+        link: SecurityLink,
+        amount: Money,
+    ) {
         self.microfinance.remote.links.entry(link).or_default().called += amount;
-        self.sync_remote_link(link);
+        self.sync_remote_security_link(link);
     }
 
-    fn queue_link_request(&mut self, link: SecurityLink, is_forced: bool) {
-        let (amount, held) = self.link_amounts(&link).unwrap_or_default();
+    fn queue_security_request(&mut self, link: SecurityLink, is_forced: bool) {
+        let (amount, held) = self.security_link_amounts(&link).unwrap_or_default();
         let remote = &mut self.microfinance.remote;
         if remote.unacknowledged.contains(&link) {
             return;
@@ -52,7 +60,7 @@ impl Book {
         }
     }
 
-    pub(super) fn receive_link_report(
+    pub(super) fn receive_security_report(
         &mut self,
         link: SecurityLink,
         report: SecurityLinkReport,
@@ -78,7 +86,7 @@ impl Book {
             let amount = loan.map_or(Money::ZERO, |loan| received.min(loan.overdue));
             if let Some(loan) = loan.filter(|_| amount.is_positive()) {
                 // If the loan rejects the payment, it is refunded in the same way.
-                let _rejection = self.repay_from_party(&loan, (link, amount), context);
+                let _rejection = self.repay_from_security_provider(&loan, (link, amount), context);
             }
             // Mark the request as acknowledged only after the repayment, so that the repayment causes one new
             // request instead of several.
@@ -87,6 +95,6 @@ impl Book {
         if has_cover_changed {
             self.schedule_provision_relief(link.loan_id, self.next_business_date());
         }
-        self.queue_link_request(link, is_party_ahead || report.is_revalued);
+        self.queue_security_request(link, is_party_ahead || report.is_revalued);
     }
 }

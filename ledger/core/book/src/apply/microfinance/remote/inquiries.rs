@@ -6,7 +6,7 @@ use crate::book::Book;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::microfinance::remote::{
-    PartyRole, SecurityLink, SecurityLinkRequest, SecurityMessagePayload as Payload,
+    SecurityLink, SecurityLinkRequest, SecurityMessagePayload as Payload, SecurityProviderRole,
 };
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus as Status};
 use crate::quantity::{AccountId, Amount};
@@ -23,22 +23,24 @@ impl Book {
         action: &Action,
     ) -> Option<Vec<AgreementOrder>> {
         let inquiries = match action {
-            Action::AddGuarantee { loan_id, guarantor, amount } => {
-                self.new_security_inquiry((account, *loan_id), (*guarantor, PartyRole::Guarantor), *amount)
-            }
+            Action::AddGuarantee { loan_id, guarantor, amount } => self.new_security_inquiry(
+                (account, *loan_id),
+                (*guarantor, SecurityProviderRole::Guarantor),
+                *amount,
+            ),
             Action::PledgeCollateral { loan_id, owner, collateral_id, amount } => self.new_security_inquiry(
                 (account, *loan_id),
-                (*owner, PartyRole::Owner(*collateral_id)),
+                (*owner, SecurityProviderRole::Owner(*collateral_id)),
                 *amount,
             ),
             Action::CallGuarantee { loan_id, guarantor, .. } => {
                 self.microfinance.secured.get(loan_id)?.guarantees.get(guarantor)?;
-                self.funds_inquiries((account, *loan_id), &[*guarantor], PartyRole::Guarantor)
+                self.funds_inquiries((account, *loan_id), &[*guarantor], SecurityProviderRole::Guarantor)
             }
             Action::CallGroup { loan_id, .. } => {
                 let members =
                     self.microfinance.group_members_of(self.microfinance.secured.get(loan_id)?.group?);
-                self.funds_inquiries((account, *loan_id), members, PartyRole::Member)
+                self.funds_inquiries((account, *loan_id), members, SecurityProviderRole::Member)
             }
             Action::SecureByGroup { loan_id } => self.arrears_inquiries((account, *loan_id)),
             Action::SetGroup { members } => self.group_inquiries(account, members),
@@ -58,13 +60,13 @@ impl Book {
     fn new_security_inquiry(
         &self,
         ids: (AccountId, LoanId),
-        (party, role): (AccountId, PartyRole),
+        (party, role): (AccountId, SecurityProviderRole),
         amount: Amount,
     ) -> SecurityInquiries {
-        let loan = self.loan_to_secure(ids).ok().filter(|loan| loan.debt.is_positive())?;
+        let loan = self.find_securable_loan(ids).ok().filter(|loan| loan.debt.is_positive())?;
         let amount = Money::from_amount(amount).filter(|amount| amount.is_positive())?;
         let link = loan.security_link(party, role);
-        self.link_amounts(&link).is_none().then(|| vec![(party, Payload::Inquiry(link, amount))])
+        self.security_link_amounts(&link).is_none().then(|| vec![(party, Payload::Inquiry(link, amount))])
     }
 
     /// Returns the inquiries for the funds that a call can collect from each party. Each is a request with sequence
@@ -73,9 +75,9 @@ impl Book {
         &self,
         ids: (AccountId, LoanId),
         parties: &[AccountId],
-        role: PartyRole,
+        role: SecurityProviderRole,
     ) -> SecurityInquiries {
-        let loan = self.loan_to_secure(ids).ok().filter(|loan| loan.overdue.is_positive())?;
+        let loan = self.find_securable_loan(ids).ok().filter(|loan| loan.overdue.is_positive())?;
         let inquiry = |party: &AccountId| {
             (*party, Payload::Request(loan.security_link(*party, role), SecurityLinkRequest::default()))
         };
@@ -83,7 +85,7 @@ impl Book {
     }
 
     fn arrears_inquiries(&self, ids: (AccountId, LoanId)) -> SecurityInquiries {
-        let loan = self.loan_to_secure(ids).ok().filter(|loan| loan.debt.is_positive())?;
+        let loan = self.find_securable_loan(ids).ok().filter(|loan| loan.debt.is_positive())?;
         let leader = self.microfinance.group_leader_of(loan.account_id)?;
         let group = self.microfinance.groups.get(&leader).filter(|group| !group.loans.contains(&loan.id))?;
         Some(group.members.iter().map(|member| (*member, Payload::ArrearsInquiry(leader))).collect())
@@ -103,7 +105,7 @@ impl Book {
     /// Checks that a party in this book can guarantee or pledge an amount for a loan on another shard.
     pub(super) fn check_security_party(&self, link: &SecurityLink, amount: Money) -> Result<(), Status> {
         let ledger = self.loans.product(link.product_id).map(|product| product.ledger).unwrap_or_default();
-        if let PartyRole::Owner(id) = link.role {
+        if let SecurityProviderRole::Owner(id) = link.role {
             self.check_collateral_item((link.party, id), ledger, amount)
         } else {
             self.check_guarantor(link, ledger, amount)

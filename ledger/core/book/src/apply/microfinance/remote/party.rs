@@ -6,7 +6,7 @@ use crate::loan::control::{Position, Role};
 use crate::loan::money::{MONEY_MAX, Money};
 use crate::microfinance::CROSS_SHARD_GUARANTEE_PAYMENT_CODE;
 use crate::microfinance::remote::{
-    PartyCommitment, PartyRole, SecurityLink, SecurityLinkReport, SecurityLinkRequest,
+    SecurityLink, SecurityLinkReport, SecurityLinkRequest, SecurityProviderCommitment, SecurityProviderRole,
 };
 use crate::quantity::{AccountSlot, Timestamp};
 
@@ -19,7 +19,7 @@ impl Book {
         }
         let security = self.microfinance.secured.get(&link.loan_id);
         let guarantee = security.and_then(|security| security.guarantees.get(&link.party));
-        let guarantee = guarantee.filter(|_| link.role == PartyRole::Guarantor);
+        let guarantee = guarantee.filter(|_| link.role == SecurityProviderRole::Guarantor);
         SecurityLinkRequest {
             held: guarantee.map_or(Money::ZERO, |one| one.held),
             ..SecurityLinkRequest::default()
@@ -27,21 +27,21 @@ impl Book {
     }
 
     /// Removes a party from the copy of a loan's security that a split left behind.
-    fn remove_moved_security(&mut self, link: &SecurityLink) {
+    fn remove_stale_security_copy(&mut self, link: &SecurityLink) {
         let state = &mut self.microfinance;
         let Some(security) = state.secured.get_mut(&link.loan_id) else { return };
         match link.role {
-            PartyRole::Guarantor => {
+            SecurityProviderRole::Guarantor => {
                 security.guarantees.remove(&link.party);
                 state.guaranteed.remove(&(link.party, link.loan_id));
             }
-            PartyRole::Owner(id) => {
+            SecurityProviderRole::Owner(id) => {
                 security.pledges.remove(&(link.party, id));
                 if let Some(item) = state.collateral.get_mut(&(link.party, id)) {
                     item.loans.remove(&link.loan_id);
                 }
             }
-            PartyRole::Member => {}
+            SecurityProviderRole::Member => {}
         }
     }
 
@@ -54,9 +54,9 @@ impl Book {
     /// Returns the amount that a party can pay, or the cover from its pledge.
     fn amount_available_from_party(&self, link: &SecurityLink, held: Money) -> Money {
         match link.role {
-            PartyRole::Guarantor => self.local_callable_amount(link.party, link.loan_id, held),
-            PartyRole::Owner(id) => self.microfinance.pledge_cover((link.party, id), held),
-            PartyRole::Member => {
+            SecurityProviderRole::Guarantor => self.local_callable_amount(link.party, link.loan_id, held),
+            SecurityProviderRole::Owner(id) => self.microfinance.pledge_cover((link.party, id), held),
+            SecurityProviderRole::Member => {
                 let leader = self.microfinance.group_leader_of(link.party);
                 let is_liable = leader.is_some_and(|leader| {
                     self.microfinance.group_members_of(leader).contains(&link.borrower)
@@ -68,7 +68,7 @@ impl Book {
         }
     }
 
-    pub(super) fn link_report(&self, link: &SecurityLink) -> SecurityLinkReport {
+    pub(super) fn build_security_report(&self, link: &SecurityLink) -> SecurityLinkReport {
         let SecurityLinkRequest { sequence, held, paid, .. } = self.last_applied_request(link);
         let is_revalued = self.microfinance.remote.revalued.contains(&link.commitment_key());
         SecurityLinkReport {
@@ -80,7 +80,7 @@ impl Book {
     }
 
     /// Applies a request once. It collects as much as the party has, and is never rejected.
-    pub(super) fn fulfil_request(
+    pub(super) fn apply_security_request(
         &mut self,
         link: SecurityLink,
         request: SecurityLinkRequest,
@@ -90,27 +90,30 @@ impl Book {
         if request.sequence <= before.sequence {
             return;
         }
-        self.remove_moved_security(&link);
+        self.remove_stale_security_copy(&link);
         let mut applied = SecurityLinkRequest { paid: before.paid, ..request };
         match link.role {
-            PartyRole::Guarantor => {
+            SecurityProviderRole::Guarantor => {
                 self.adjust_guarantee_hold(link.party, link.loan_id, request.held - before.held);
                 let paid = self.post_party_payment(&link, request.paid - before.paid, request.held, after);
                 self.adjust_guarantee_hold(link.party, link.loan_id, -paid.or_zero());
                 applied.held -= paid.or_zero();
                 applied.paid += paid;
             }
-            PartyRole::Member => {
+            SecurityProviderRole::Member => {
                 applied.paid +=
                     self.post_party_payment(&link, request.paid - before.paid, Money::ZERO, after);
             }
-            PartyRole::Owner(_) => {}
+            SecurityProviderRole::Owner(_) => {}
         }
-        self.microfinance.remote.commitments.insert(link.commitment_key(), PartyCommitment { link, applied });
-        if let PartyRole::Owner(id) = link.role
+        self.microfinance
+            .remote
+            .commitments
+            .insert(link.commitment_key(), SecurityProviderCommitment { link, applied });
+        if let SecurityProviderRole::Owner(id) = link.role
             && applied.held != before.held
         {
-            self.schedule_relief_for_item((link.party, id));
+            self.schedule_relief_for_collateral((link.party, id));
         }
         self.microfinance.remote.revalued.remove(&link.commitment_key());
     }
@@ -131,7 +134,7 @@ impl Book {
             change[Role::Clearing] = -amount;
             let (external, day) = (Some((slot, amount)), self.loans.today());
             let details = PostingDetails { external, code: CROSS_SHARD_GUARANTEE_PAYMENT_CODE, day, after };
-            self.post_to_product((link.product_id, link.loan_id), &change, details);
+            self.post_to_control_accounts((link.product_id, link.loan_id), &change, details);
         }
         amount
     }
