@@ -55,6 +55,7 @@
 //!
 //! [cross_shard]                        # optional; the same on all nodes
 //! pacing_ms = 2                        # the pause between rounds for each small request; more saves CPU time and adds latency
+//! bulk_pacing_ms = 64                  # the same for transfers with bulk priority
 //!
 //! [tempo]                              # all optional; the same on all nodes
 //! heartbeat_ms = 25
@@ -388,6 +389,12 @@ impl Config {
         check_range("limits.segment_mb", self.limits.segment_mb, 4, 4_096)?;
         check_range("audit.kept_gb", self.audit.kept_gb, 1, AUDIT_GB_MAX)?;
         check_range("cross_shard.pacing_ms", self.cross_shard.pacing_ms, 1, CrossShardConfig::PACING_MS_MAX)?;
+        check_range(
+            "cross_shard.bulk_pacing_ms",
+            self.cross_shard.bulk_pacing_ms,
+            1,
+            CrossShardConfig::PACING_MS_MAX,
+        )?;
         let clients = &self.clients;
         if clients.connections_max == 0
             || clients.unfinished_mb < REQUEST_MB_MAX

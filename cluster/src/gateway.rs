@@ -63,7 +63,8 @@ pub(crate) use execute::ExecuteError;
 
 use crate::error::{ServeError, client_message, error_code_headers};
 use crate::node::NodeContext;
-use fen_api::{AGE_KEY, LEADER_KEY, READ_KEY, RETRY_KEY};
+use crate::peer_request::Priority;
+use fen_api::{AGE_KEY, LEADER_KEY, PRIORITY_KEY, READ_KEY, RETRY_KEY};
 use fen_net::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -96,6 +97,7 @@ pub(crate) struct CallContext {
     wants_snapshot: bool,
     /// Whether a transfer lookup is only for transfers between two control accounts.
     wants_internal: bool,
+    priority: Priority,
     /// The staleness of the oldest data that a replica returned for this call.
     age_ms: AtomicU64,
     /// The leader of the shard that most recently received a write, or 0 if there was none.
@@ -108,13 +110,31 @@ impl CallContext {
         let deadline =
             Instant::now() + requested_timeout.unwrap_or(DEFAULT_CALL_TIMEOUT).min(CALL_TIMEOUT_MAX);
         let (age_ms, leader) = Default::default();
-        Self { deadline, allows_replica_reads, wants_snapshot: false, wants_internal: false, age_ms, leader }
+        Self {
+            deadline,
+            allows_replica_reads,
+            wants_snapshot: false,
+            wants_internal: false,
+            priority: Priority::Normal,
+            age_ms,
+            leader,
+        }
     }
 
-    /// Creates a call with this timeout and this value of [`READ_KEY`].
-    fn with_consistency(requested_timeout: Option<Duration>, read: Option<&str>) -> Self {
+    /// Creates a call with this timeout and the [`READ_KEY`] and [`PRIORITY_KEY`] that `header` returns.
+    fn with_headers<'a>(
+        requested_timeout: Option<Duration>,
+        header: impl Fn(&str) -> Option<&'a str>,
+    ) -> Self {
+        let read = header(READ_KEY);
+        let priority = if header(PRIORITY_KEY) == Some("bulk") { Priority::Bulk } else { Priority::Normal };
         let call = Self::with_timeout(requested_timeout, read == Some("member"));
-        Self { wants_snapshot: read == Some("snapshot"), wants_internal: read == Some("internal"), ..call }
+        Self {
+            wants_snapshot: read == Some("snapshot"),
+            wants_internal: read == Some("internal"),
+            priority,
+            ..call
+        }
     }
 
     /// Creates a call from gRPC metadata.
@@ -123,15 +143,13 @@ impl CallContext {
         let shortened =
             text(fen_api::TIMEOUT_METADATA_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
         let shortened = shortened.map(|timeout| timeout.min(DEFAULT_CALL_TIMEOUT));
-        Self::with_consistency(
-            text("grpc-timeout").and_then(parse_grpc_timeout).or(shortened),
-            text(READ_KEY),
-        )
+        Self::with_headers(text("grpc-timeout").and_then(parse_grpc_timeout).or(shortened), text)
     }
 
     /// Returns a call with the same deadline that only leaders serve.
     fn with_leader_only_reads(&self) -> Self {
         Self {
+            priority: self.priority,
             deadline: self.deadline,
             allows_replica_reads: false,
             wants_snapshot: false,

@@ -8,7 +8,7 @@
 
 mod spread;
 
-pub use spread::{SHARED_CPU_TIMING, write_cross_shard_config, write_raft_timing_config};
+pub use spread::{SHARED_CPU_TIMING, write_raft_timing_config};
 
 use crate::certificates::{self, CaDirectory, CertificateError, write_owner_only_file};
 use crate::config::{

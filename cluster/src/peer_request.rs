@@ -66,7 +66,7 @@ pub enum PeerRequest {
     Membership(MembershipRequest),
     /// Submits a batch that contains cross-shard transfers; see `crate::shard::cross_shard_transfer::steps`. The
     /// response is sent once all of them are decided.
-    CrossShard(Bytes),
+    CrossShard(Bytes, Priority),
     /// One step of a snapshot of all shards; see `shard/snapshot.rs`. The response is empty, except that the
     /// directory group returns a [`wire::BackupPiece`].
     Snapshot(wire::PictureRequest),
@@ -82,6 +82,16 @@ pub enum PeerRequest {
     /// A read served by this replica once it has caught up with the leader's state at request time. The
     /// response is the same as for [`PeerRequest::Read`]. Earlier releases reject it.
     FollowerRead(ShardQuery),
+}
+
+/// How long the cross-shard transfers of a request may wait for others; see [`fen_api::PRIORITY_KEY`].
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub enum Priority {
+    /// Latency matters most.
+    #[default]
+    Normal,
+    /// CPU time matters most. Sent between nodes from behaviour version 6.
+    Bulk,
 }
 
 /// A request about payers' remittance texts, which are stored on every node.
@@ -130,6 +140,8 @@ pub enum MembershipRequest {
 
 /// The tag of a request for the balancer's plan.
 const REBALANCE_PLAN_TAG: u8 = 170;
+/// The tag of cross-shard transfers with bulk priority.
+const BULK_CROSS_SHARD_TAG: u8 = 171;
 /// The tag of a stale read. The query follows.
 const STALE_READ_TAG: u8 = 32;
 /// The tag of a follower read. The query follows.
@@ -208,9 +220,9 @@ impl PeerRequest {
             Self::Membership(MembershipRequest::RemoveLearners(nodes)) => {
                 put_tagged_message(&mut bytes, 9, nodes);
             }
-            Self::CrossShard(batch) => {
+            Self::CrossShard(batch, priority) => {
                 bytes.reserve(1 + batch.len());
-                bytes.put_u8(10);
+                bytes.put_u8(if *priority == Priority::Bulk { BULK_CROSS_SHARD_TAG } else { 10 });
                 bytes.put_slice(batch);
             }
             Self::Batch(command) => {
@@ -279,7 +291,8 @@ impl PeerRequest {
                 decode_request_message(bytes).map(MembershipRequest::TransferLeadership).map(Self::Membership)
             }
             9 => decode_request_message(bytes).map(MembershipRequest::RemoveLearners).map(Self::Membership),
-            10 => Ok(Self::CrossShard(bytes)),
+            10 => Ok(Self::CrossShard(bytes, Priority::Normal)),
+            BULK_CROSS_SHARD_TAG => Ok(Self::CrossShard(bytes, Priority::Bulk)),
             20 => Ok(Self::Batch(bytes)),
             21 => decode_request_message(bytes).map(Self::Batches),
             22 => decode_request_message(bytes).map(Self::StandingInstructions),
@@ -425,7 +438,7 @@ mod tests {
             PeerRequest::Submit(PackedCommand { kind: 7, body: Bytes::from_static(b"abc") }),
             PeerRequest::OnBehalfOf(
                 CallerContext { caller: "person/li".into(), grants_version: 7 },
-                Box::new(PeerRequest::CrossShard(Bytes::from_static(b"abc"))),
+                Box::new(PeerRequest::CrossShard(Bytes::from_static(b"abc"), Priority::Bulk)),
             ),
             PeerRequest::Change(Bytes::from_static(b"{}")),
             PeerRequest::Batch(Bytes::from_static(b"abc")),

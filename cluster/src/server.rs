@@ -563,8 +563,7 @@ impl ShardStarter {
         let lookup = self.environment.indexes.as_ref().map(|data| Arc::new(Lookup::new(&shard_path(data))));
         let node_environment = (self.config.node_id(), self.environment.clone());
         let files = (self.log_writer.disk_space().clone(), lookup);
-        let proposer =
-            Proposer::start(group, hints, tracker.clone(), node_environment, files).with_failures(failures);
+        let proposer = Proposer::start(group, hints, tracker.clone(), node_environment, files, failures);
         self.router.start_serving_shard(id, proposer.clone());
         tokio::spawn(maintain_indexes(self.router.clone(), proposer.clone()));
         tokio::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone()));

@@ -177,6 +177,30 @@ async fn reserve_and_post_until_stopped(client: Client, stop: tokio::sync::watch
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn bulk_and_normal_transfers_post_once_through_every_node() {
+    let test_cluster = funded_cluster().await;
+    let mut sent = Vec::new();
+    for (config, node) in test_cluster.configs.iter().zip(1_u128..) {
+        let bulk =
+            Client::new(&[config.client_address.to_string()], CLIENT_OPTIONS).unwrap().with_bulk_priority();
+        let [slow, fast] = [0, 100].map(|offset| -> Vec<Transfer> {
+            let id = |payee: u64| node * 1_000 + offset + u128::from(payee);
+            (2..=CUSTOMERS).map(|payee| pay(id(payee), customer(1), customer(payee), 1)).collect()
+        });
+        let outcomes = tokio::join!(post_all(&bulk, &slow), post_all(&test_cluster.client, &fast));
+        let mut outcomes = outcomes.0.iter().chain(&outcomes.1);
+        assert!(outcomes.all(|outcome| matches!(outcome.status, Status::Created | Status::Exists)));
+        let retried = bulk.create_transfers(&fast).await.unwrap();
+        assert!(retried.iter().all(|outcome| outcome.status == Status::Exists));
+        sent.extend(slow.into_iter().chain(fast));
+    }
+    let accounts = test_cluster.client.lookup_accounts(&[customer(1), customer(CUSTOMERS)]).await.unwrap();
+    assert_eq!(accounts[0].unwrap().debits_posted.get(), sent.len() as u128);
+    assert_eq!(accounts[1].unwrap().credits_posted.get(), 1_006);
+    wait_for_clearing(&test_cluster.client).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn snapshot_reads_and_trial_balances_show_one_point_in_time() {
     let test_cluster = funded_cluster().await;
     let client = &test_cluster.client;

@@ -91,6 +91,7 @@ struct SharedClientState {
     token: Option<Token>,
     reason: Option<HeaderValue>,
     reads_snapshots: bool,
+    is_bulk: bool,
     /// Whether the client follows a node's leader hint, or stays on the single connection that it was given.
     follows_leader: bool,
     nodes: Mutex<NodePool>,
@@ -137,6 +138,7 @@ impl Client {
             token,
             reason,
             reads_snapshots: false,
+            is_bulk: false,
             follows_leader,
             nodes,
             batcher,
@@ -166,6 +168,16 @@ impl Client {
     pub fn with_snapshot_reads(mut self) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
             shared.reads_snapshots = true;
+        }
+        self
+    }
+
+    /// Sends all transfers with [bulk priority](crate::PRIORITY_KEY). Keep several batches in flight, because each
+    /// can take a second. Must be called before the client is cloned.
+    #[must_use]
+    pub fn with_bulk_priority(mut self) -> Self {
+        if let Some(shared) = Arc::get_mut(&mut self.shared) {
+            shared.is_bulk = true;
         }
         self
     }

@@ -133,6 +133,10 @@ pub const RETRIED_METADATA_KEY: &str = "fen-retried";
 /// needs only the shards that store transfers between two of the bank's control accounts under those ids.
 pub const READ_KEY: &str = "fen-read";
 
+/// The metadata key with which a caller selects a priority. With `bulk`, cross-shard transfers may wait about a
+/// second for others, so that they share requests and log entries. Other requests do not wait for them.
+pub const PRIORITY_KEY: &str = "fen-priority";
+
 /// The metadata key under which a replica returns the maximum age of its response, in milliseconds.
 pub const AGE_KEY: &str = "fen-age-ms";
 

@@ -153,6 +153,8 @@ pub(crate) struct AuthChannel {
     pub(crate) reason: Option<HeaderValue>,
     /// See [`crate::READ_KEY`].
     pub(crate) reads_snapshots: bool,
+    /// See [`crate::PRIORITY_KEY`].
+    pub(crate) is_bulk: bool,
     /// See [`crate::TIMEOUT_METADATA_KEY`].
     pub(crate) server_side_timeout: Option<std::time::Duration>,
 }
@@ -175,6 +177,9 @@ impl Service<Request<Body>> for AuthChannel {
         }
         if self.reads_snapshots {
             request.headers_mut().insert(crate::READ_KEY, HeaderValue::from_static("snapshot"));
+        }
+        if self.is_bulk {
+            request.headers_mut().insert(crate::PRIORITY_KEY, HeaderValue::from_static("bulk"));
         }
         if let Some(timeout_ms) =
             self.server_side_timeout.and_then(|timeout| u64::try_from(timeout.as_millis()).ok())

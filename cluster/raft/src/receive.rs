@@ -283,7 +283,7 @@ impl SnapshotReceiver {
         while (parts.len() as u64) < count {
             match self.frames.recv().await {
                 Some((kind::STATE_SNAPSHOT_PARTS, message)) => {
-                    parts.extend(codec::decode_snapshot_parts(message)?)
+                    parts.extend(codec::decode_snapshot_parts(message)?);
                 }
                 Some(_other) => {
                     return Err(codec::malformed_message_error("snapshot part list is incomplete"));

@@ -9,15 +9,17 @@ pub struct CrossShardConfig {
     /// The pause that each small request after the first adds between two rounds of cross-shard requests. A
     /// longer pause saves CPU time and adds latency.
     pub pacing_ms: u64,
+    /// The same for transfers with bulk priority.
+    pub bulk_pacing_ms: u64,
 }
 
 impl Default for CrossShardConfig {
     fn default() -> Self {
-        Self { pacing_ms: 2 }
+        Self { pacing_ms: 2, bulk_pacing_ms: Self::PACING_MS_MAX }
     }
 }
 
 impl CrossShardConfig {
-    /// The maximum of [`Self::pacing_ms`]. With it, rounds are up to a second apart.
+    /// The maximum of either setting. With it, rounds are up to a second apart.
     pub const PACING_MS_MAX: u64 = 64;
 }

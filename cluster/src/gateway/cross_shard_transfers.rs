@@ -4,7 +4,7 @@
 use super::transfer_search::{TransferMatchesByShard, search_transfers};
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
-use crate::peer_request::{self, PeerRequest, ShardQuery};
+use crate::peer_request::{self, PeerRequest, Priority, ShardQuery};
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision};
 use crate::shard::cross_shard_transfer::submit::status_on_retry;
 use bytes::{Bytes, BytesMut};
@@ -12,7 +12,9 @@ use fen_api::records::{self, PackedResult};
 use fen_api::wire;
 use fen_book::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
 use fen_book::home::{Home, home};
-use fen_book::{AccountId, Code, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
+use fen_book::{
+    AccountId, Behaviour, Code, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId,
+};
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -96,10 +98,15 @@ pub(super) async fn submit_cross_shard(
     router: &ShardRouter,
     source: GroupId,
     batch: Bytes,
+    priority: Priority,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
-    let response_bytes =
-        router.request_from_leader(source, &PeerRequest::CrossShard(batch.clone()), deadline).await?.bytes;
+    let is_supported = Behaviour::new(router.directory().behaviour).forwards_bulk_priority();
+    let priority = if is_supported { priority } else { Priority::Normal };
+    let response_bytes = router
+        .request_from_leader(source, &PeerRequest::CrossShard(batch.clone(), priority), deadline)
+        .await?
+        .bytes;
     let mut results = steps::decode_step_results(&response_bytes).ok_or_else(malformed_response)?;
     if results.iter().all(|(_, finality)| *finality == EventDisposition::Final) {
         // The response is already in the client format.
@@ -117,8 +124,10 @@ pub(super) async fn submit_cross_shard(
         }
         let resubmitted: Vec<Transfer> = needing_code.iter().map(|index| events[*index]).collect();
         let resubmitted = Bytes::copy_from_slice(resubmitted.as_bytes());
-        let response_bytes =
-            router.request_from_leader(source, &PeerRequest::CrossShard(resubmitted), deadline).await?.bytes;
+        let response_bytes = router
+            .request_from_leader(source, &PeerRequest::CrossShard(resubmitted, priority), deadline)
+            .await?
+            .bytes;
         for (index, result) in needing_code
             .into_iter()
             .zip(steps::decode_step_results(&response_bytes).ok_or_else(malformed_response)?)

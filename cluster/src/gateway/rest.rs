@@ -7,6 +7,7 @@
 //! allow returns 403, and an unauthenticated one 401. `Busy` is 503 with `Retry-After`, and a full disk is 507.
 //! `Fen-Timeout-Ms` sets the timeout. `Fen-Read: member` lets any replica serve a read, and the response then
 //! carries `Fen-Age-Ms`. `Fen-Read: snapshot` makes `lookup_accounts` show one point in time across shards.
+//! `Fen-Priority: bulk` lets cross-shard transfers wait for others.
 //! `Fen-Numbers: text` encodes integers that can exceed 2^53 as strings.
 
 mod access;
@@ -36,7 +37,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use body::FullBody;
 use commands::ParsedCommand;
-use fen_api::{AGE_KEY, ErrorCode, READ_KEY, TIMEOUT_METADATA_KEY};
+use fen_api::{AGE_KEY, ErrorCode, TIMEOUT_METADATA_KEY};
 use fen_book::operations::{OperationArea, WriteOperation};
 use fen_json::report::{Report, ReportParameters, ReportRoute};
 use fen_json::{FieldError, FieldPath as Place, Json, quote_large_numbers, write_json_string};
@@ -243,11 +244,11 @@ async fn apply_body_limit_and_number_encoding(mut request: Request, next: Next) 
     Response::from_parts(parts, Body::from(quote_large_numbers(&text)))
 }
 
-/// Reads the timeout and read consistency from the request headers.
+/// Reads the timeout, read consistency and priority from the request headers.
 fn call_from_headers(headers: &HeaderMap) -> CallContext {
     let text = |key: &str| headers.get(key).and_then(|value| value.to_str().ok());
     let timeout = text(TIMEOUT_METADATA_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
-    CallContext::with_consistency(timeout, text(READ_KEY))
+    CallContext::with_headers(timeout, text)
 }
 
 fn json_response_with_status(status: StatusCode, body: String) -> Response {

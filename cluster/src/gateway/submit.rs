@@ -132,11 +132,13 @@ impl Gateway {
             let (router, merger, deadline) =
                 (self.context.router.clone(), self.merger.clone(), call.deadline);
             let records = part.records.freeze();
-            let caller = Caller::current();
+            let (caller, priority) = (Caller::current(), call.priority);
             let work = async move {
                 if part.is_cross_shard && kind_number == kind::CREATE_TRANSFERS {
-                    return cross_shard_transfers::submit_cross_shard(&router, group, records, deadline)
-                        .await;
+                    return cross_shard_transfers::submit_cross_shard(
+                        &router, group, records, priority, deadline,
+                    )
+                    .await;
                 }
                 let command = PackedCommand { kind: kind_number, body: records };
                 Ok(merger.submit(&router, group, command, deadline).await?.bytes)

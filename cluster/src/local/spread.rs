@@ -6,7 +6,7 @@
 
 use super::{LocalCluster, LocalError};
 use crate::certificates::write_owner_only_file;
-use crate::config::{CrossShardConfig, TimingConfig};
+use crate::config::TimingConfig;
 use fen_api::{Client, wire};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -25,29 +25,13 @@ pub const SHARED_CPU_TIMING: TimingConfig =
 /// # Errors
 /// Returns an error if a configuration cannot be read or written.
 pub fn write_raft_timing_config(files: &[PathBuf], timing: &TimingConfig) -> Result<(), LocalError> {
-    write_config_section(files, "tempo", timing)
-}
-
-/// Sets the pacing of cross-shard transfers in the nodes' configuration files.
-///
-/// # Errors
-/// Returns an error if a configuration cannot be read or written.
-pub fn write_cross_shard_config(files: &[PathBuf], config: CrossShardConfig) -> Result<(), LocalError> {
-    write_config_section(files, "cross_shard", &config)
-}
-
-fn write_config_section(
-    files: &[PathBuf],
-    name: &str,
-    section: &impl serde::Serialize,
-) -> Result<(), LocalError> {
     for file in files {
         let io_error = |reason| LocalError::Io { path: file.display().to_string(), reason };
         let text = std::fs::read_to_string(file).map_err(|error| io_error(error.to_string()))?;
         let mut config: toml::Table =
             text.parse().map_err(|error: toml::de::Error| io_error(error.to_string()))?;
-        let section = toml::Table::try_from(section).map_err(|error| io_error(error.to_string()))?;
-        config.insert(name.to_owned(), section.into());
+        let section = toml::Table::try_from(timing).map_err(|error| io_error(error.to_string()))?;
+        config.insert("tempo".to_owned(), section.into());
         write_owner_only_file(file, &config.to_string()).map_err(|error| io_error(error.to_string()))?;
     }
     Ok(())

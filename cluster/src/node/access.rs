@@ -268,7 +268,7 @@ pub(crate) fn record_rejection(error: &ServeError) {
 /// name itself.
 pub(crate) fn attach_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
     let enters_a_log =
-        matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(_) | PeerRequest::Batch(_));
+        matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(..) | PeerRequest::Batch(_));
     match Caller::current().filter(|_| enters_a_log).and_then(|caller| caller.logged_identity()) {
         Some(identity) => {
             let behalf =
@@ -330,7 +330,7 @@ pub(crate) fn reauthorise_peer_caller(
         }
     } else if let PeerRequest::Submit(command) = request {
         authorise(CommandContent::Records(command.kind, &command.body))
-    } else if let PeerRequest::CrossShard(transfers) = request {
+    } else if let PeerRequest::CrossShard(transfers, _) = request {
         authorise(CommandContent::Records(kind::CREATE_TRANSFERS, transfers))
     } else {
         Ok(())

@@ -11,7 +11,8 @@
 //!             one command in this shard's log        `decide` for all streams together
 //! ```
 //! Each stream has at most one request in flight, which carries all transfers that were waiting when the
-//! round started. Streams are independent: one whose target shard is down is left out of later rounds.
+//! round started. Streams are independent: one whose target shard is down is left out of later rounds. Transfers
+//! with bulk priority have streams and rounds of their own, so that no others wait for them.
 //!
 //! The driver keeps no state beyond the shard's own. Its queues hold each open transfer at most once, so
 //! the limit on transfers in flight bounds them too. A step whose response was lost is retried, and after a
@@ -25,6 +26,7 @@ mod streams;
 use crate::config::CrossShardConfig;
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
+use crate::peer_request::Priority;
 use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::proposer::Proposer;
@@ -41,7 +43,7 @@ const CROSS_SHARD_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The result of one of the driver's tasks.
 enum DriverTaskResult {
     /// A target shard has responded.
-    Step(StreamKey, Result<TargetShardResponses, ServeError>),
+    Step(Priority, StreamKey, Result<TargetShardResponses, ServeError>),
     /// Responses were recorded in this shard's log.
     Recorded(Result<(), ServeError>),
 }
@@ -51,13 +53,12 @@ pub(crate) struct CrossShardDriver {
     router: ShardRouter,
     proposer: Proposer,
     tracker: Arc<CrossShardTracker>,
-    sender: StepSender,
+    sender: Arc<StepSender>,
     config: CrossShardConfig,
     work: TermWork,
 }
 
 /// The driver's work during one term. Dropping it cancels the requests in flight.
-#[derive(Default)]
 struct TermWork {
     term: u64,
     /// The sequence number up to which the table of open transfers has been scanned.
@@ -65,9 +66,10 @@ struct TermWork {
     scanned_at: Option<Instant>,
     /// The highest-numbered shard with which this one has completed or abandoned a split, as of the last scan.
     highest_split_peer: u32,
-    streams: CrossShardStreams,
-    /// The earliest start of the next round.
-    paused_until: Option<Instant>,
+    /// Whether the shard's behaviour version allowed decisions for ranges at the last scan.
+    uses_ranges: bool,
+    normal: CrossShardStreams,
+    bulk: CrossShardStreams,
     /// Responses that are not in this shard's log yet.
     unrecorded: TargetShardResponses,
     /// The time at which `unrecorded` is written to the log, even if responses of the same round are outstanding.
@@ -84,8 +86,10 @@ impl CrossShardDriver {
         tracker: Arc<CrossShardTracker>,
         config: CrossShardConfig,
     ) {
-        let sender = StepSender::new(router.clone(), proposer.clone());
-        tokio::spawn(Self { router, proposer, tracker, sender, config, work: TermWork::default() }.run());
+        let sender = Arc::new(StepSender::new(router.clone(), proposer.clone()));
+        tokio::spawn(
+            Self { router, proposer, tracker, sender, config, work: TermWork::new(0, config) }.run(),
+        );
     }
 
     async fn run(mut self) {
@@ -94,34 +98,30 @@ impl CrossShardDriver {
             let status = self.proposer.group().status();
             let is_active = status.is_leader && self.router.read_only_reason().is_none();
             if !is_active || status.term != self.work.term {
-                self.work = TermWork { term: status.term, ..TermWork::default() };
+                self.work = TermWork::new(status.term, self.config);
             }
             if !is_active {
                 continue;
             }
-            let has_paused = self.work.paused_until.take_if(|until| *until <= Instant::now()).is_some();
             self.record_due_responses();
-            if self.work.paused_until.is_none() {
-                if self.queue_due_transfers().await.is_err() {
-                    return;
-                }
-                let pause = self.work.streams.time_to_interval_end(self.config, self.proposer.now());
-                self.work.paused_until = pause.map(|pause| Instant::now() + pause);
-                // A paced round starts only at the end of a pause, together with those of other shards.
-                if has_paused || pause.is_none() {
-                    self.start_round();
-                }
+            let now = Instant::now();
+            let is_paused = self.work.normal.paused_until().is_some_and(|until| until > now);
+            if !is_paused && self.queue_due_transfers().await.is_err() {
+                return;
             }
+            self.send_due_requests(Priority::Normal);
+            self.send_due_requests(Priority::Bulk);
         }
     }
 
     /// Waits until a task completes, it is time to record responses or to start the next round, or, outside a
-    /// pause, a transfer becomes ready for its next step.
+    /// pause of the normal streams, a transfer becomes ready for its next step.
     async fn wait(&mut self) {
-        let paused_until = self.work.paused_until;
+        let paused_until = self.work.normal.paused_until();
         let next_round = paused_until.unwrap_or_else(|| Instant::now() + CROSS_SHARD_POLL_INTERVAL);
         let record_at = self.work.record_at.filter(|_| !self.work.is_recording);
-        let wake_at = record_at.map_or(next_round, |at| at.min(next_round));
+        let wake_at =
+            [record_at, self.work.bulk.paused_until()].into_iter().flatten().fold(next_round, Instant::min);
         let mut completed = tokio::select! {
             biased;
             Some(completed) = self.work.tasks.join_next() => Some(completed),
@@ -129,7 +129,7 @@ impl CrossShardDriver {
             () = tokio::time::sleep_until(wake_at) => None,
         };
         while let Some(completion) = completed {
-            self.work.handle_task_completion(completion);
+            self.work.handle_task_completion(completion, self.config);
             completed = self.work.tasks.try_join_next();
         }
     }
@@ -151,18 +151,24 @@ impl CrossShardDriver {
                     books.due_transfers_after(cursor, TRANSFERS_PER_STEP_MAX),
                     books.cross_shard_transfers().last_sequence(),
                     highest_split_peer,
+                    books.shard().book().behaviour().accepts_payment_ranges(),
                 )
             });
-            let (due, last_sequence, highest_split_peer) = read.await?;
+            let (due, last_sequence, highest_split_peer, uses_ranges) = read.await?;
+            work.uses_ranges = uses_ranges;
             // Payers that were frozen for a split are served again if the split was abandoned.
             if std::mem::replace(&mut work.highest_split_peer, highest_split_peer) != highest_split_peer {
                 work.reset_scan();
                 continue;
             }
             let (directory, source) = (self.router.directory(), self.proposer.group().id().0);
-            for (_, transfer) in &due {
-                work.streams.push(StreamKey::for_transfer(transfer, source, &directory), *transfer);
-            }
+            self.tracker.visit_with_priority(
+                due.iter().map(|(_, transfer)| transfer),
+                |transfer, priority| {
+                    work.streams(priority)
+                        .push(StreamKey::for_transfer(transfer, source, &directory), *transfer);
+                },
+            );
             let Some((last, _)) = due.get(TRANSFERS_PER_STEP_MAX - 1) else {
                 (work.cursor, work.scanned_at) = (last_sequence, Some(Instant::now()));
                 return Ok(());
@@ -171,12 +177,14 @@ impl CrossShardDriver {
         }
     }
 
-    /// Sends one request on each stream that has waiting transfers and no request in flight.
-    fn start_round(&mut self) {
-        for (key, transfers) in self.work.streams.start_round(self.config) {
+    /// Starts a round on the streams of one priority, if one is due.
+    fn send_due_requests(&mut self, priority: Priority) {
+        for (key, transfers) in
+            self.work.streams(priority).take_due_requests(Instant::now(), self.proposer.now())
+        {
             let sender = self.sender.clone();
             self.work.tasks.spawn(async move {
-                DriverTaskResult::Step(key, delay_failure(sender.send(key, &transfers).await).await)
+                DriverTaskResult::Step(priority, key, delay_failure(sender.send(key, &transfers).await).await)
             });
         }
     }
@@ -191,17 +199,47 @@ impl CrossShardDriver {
         }
         self.work.is_recording = true;
         let (sender, responses) = (self.sender.clone(), std::mem::take(&mut self.work.unrecorded));
+        let uses_ranges = self.work.uses_ranges;
         self.work.tasks.spawn(async move {
-            DriverTaskResult::Recorded(delay_failure(sender.record_responses(&responses).await).await)
+            DriverTaskResult::Recorded(
+                delay_failure(sender.record_responses(&responses, uses_ranges).await).await,
+            )
         });
     }
 }
 
 impl TermWork {
-    fn handle_task_completion(&mut self, completion: Result<DriverTaskResult, JoinError>) {
+    fn new(term: u64, config: CrossShardConfig) -> Self {
+        Self {
+            term,
+            cursor: 0,
+            scanned_at: None,
+            highest_split_peer: 0,
+            uses_ranges: false,
+            normal: CrossShardStreams::new(Priority::Normal, config),
+            bulk: CrossShardStreams::new(Priority::Bulk, config),
+            unrecorded: TargetShardResponses::default(),
+            record_at: None,
+            is_recording: false,
+            tasks: JoinSet::new(),
+        }
+    }
+
+    fn streams(&mut self, priority: Priority) -> &mut CrossShardStreams {
+        match priority {
+            Priority::Normal => &mut self.normal,
+            Priority::Bulk => &mut self.bulk,
+        }
+    }
+
+    fn handle_task_completion(
+        &mut self,
+        completion: Result<DriverTaskResult, JoinError>,
+        config: CrossShardConfig,
+    ) {
         let result = match completion {
-            Ok(DriverTaskResult::Step(key, result)) => {
-                let record_at = Instant::now() + self.streams.finish(key);
+            Ok(DriverTaskResult::Step(priority, key, result)) => {
+                let record_at = Instant::now() + self.streams(priority).finish(key);
                 self.record_at = Some(self.record_at.map_or(record_at, |earlier| earlier.min(record_at)));
                 result.map(|responses| self.unrecorded.append(responses))
             }
@@ -211,7 +249,7 @@ impl TermWork {
             }
             // The task's stream is unknown, so start again from the table.
             Err(error) => {
-                *self = Self::default();
+                *self = Self::new(self.term, config);
                 Err(ServeError::Unavailable(error.to_string()))
             }
         };
@@ -224,7 +262,8 @@ impl TermWork {
     /// Makes the next scan queue all due transfers again.
     fn reset_scan(&mut self) {
         (self.cursor, self.scanned_at) = (0, None);
-        self.streams.clear_waiting();
+        self.normal.clear_waiting();
+        self.bulk.clear_waiting();
     }
 }
 

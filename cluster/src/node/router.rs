@@ -24,8 +24,9 @@ use super::plan::ReconcilerPlan;
 use super::standby::state::SiteState;
 use crate::clock::ProposalClock;
 use crate::directory::{Directory, DirectoryMachine};
+use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::peer_request::{self, PeerRequest};
+use crate::peer_request::{self, PeerRequest, Priority};
 use crate::shard::caller::Caller;
 use crate::shard::proposer::Proposer;
 use crate::shard::skipped::FailureRegistry;
@@ -48,6 +49,8 @@ const NO_LEADER_RETRY_DELAY: Duration = Duration::from_millis(5);
 const DISK_FULL_FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
 /// Timeout for a request to a peer, after which another one is tried.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+/// The same for a batch with bulk priority, which may wait for two paced rounds.
+const BULK_PEER_TIMEOUT: Duration = Duration::from_secs(4);
 /// The interval at which a call waiting for a leader checks for a leadership change.
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Timeout for queries that scan all of a large book.
@@ -55,7 +58,18 @@ const SLOW_QUERY_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Routes requests to shard leaders; see the module documentation. Cheap to clone.
 #[derive(Clone)]
-pub struct ShardRouter {
+pub struct ShardRouter(Arc<RouterState>);
+
+impl std::ops::Deref for ShardRouter {
+    type Target = RouterState;
+
+    fn deref(&self) -> &RouterState {
+        &self.0
+    }
+}
+
+/// The state that the clones of a [`ShardRouter`] share. Every request clones the router, so it has one reference count.
+pub struct RouterState {
     node: NodeId,
     links: LinkPool,
     directory: watch::Receiver<Arc<Directory>>,
@@ -96,7 +110,7 @@ impl ShardRouter {
         directory: watch::Receiver<Arc<Directory>>,
         clock: Arc<dyn ProposalClock>,
     ) -> Self {
-        Self {
+        Self(Arc::new(RouterState {
             node,
             links,
             directory,
@@ -112,7 +126,7 @@ impl ShardRouter {
             slow_shards: gather::RecentShardOutages::default(),
             backfill: Arc::default(),
             quota_rounds: Arc::default(),
-        }
+        }))
     }
 
     /// Returns this node's id.
@@ -310,7 +324,7 @@ impl ShardRouter {
             let may_be_applied =
                 matches!(error, ServeError::Unavailable(_) | ServeError::ShardUnavailable { .. })
                     || sent_at.elapsed() >= LEADER_POLL_INTERVAL;
-            if may_be_applied && matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(_)) {
+            if may_be_applied && matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(..)) {
                 Caller::record_retry();
             }
             if !delay.is_zero() {
@@ -324,16 +338,37 @@ impl ShardRouter {
         self.send_to_node(node, group, &PeerRequest::HostsShard).await.is_ok()
     }
 
+    /// Submits a command to a replica on this node, unless the site is read-only. It is never forwarded.
+    pub(crate) async fn submit_if_writable(
+        &self,
+        proposer: &Proposer,
+        command: PackedCommand,
+    ) -> Result<Bytes, ServeError> {
+        self.check_writable(&PeerRequest::Submit(command.clone()))?;
+        self.submit_locally(proposer, command).await
+    }
+
     /// Serves a request on this node. The response to a stale read is prefixed with its staleness.
     async fn serve_locally(&self, group: GroupId, request: PeerRequest) -> Result<Bytes, ServeError> {
         let proposer = self.proposer(group).ok_or(ServeError::NotLeader(None))?;
-        self.check_writable(&request)?;
         if let PeerRequest::Submit(command) = request {
-            return self.submit_locally(&proposer, command).await;
+            return self.submit_if_writable(&proposer, command).await;
         }
-        if let PeerRequest::CrossShard(batch) = request {
+        // Boxed so that the future of a plain command stays small.
+        Box::pin(self.serve_other_request(proposer, request)).await
+    }
+
+    /// Serves a request other than a plain command on this node.
+    async fn serve_other_request(
+        &self,
+        proposer: Proposer,
+        request: PeerRequest,
+    ) -> Result<Bytes, ServeError> {
+        let group = proposer.group().id();
+        self.check_writable(&request)?;
+        if let PeerRequest::CrossShard(batch, priority) = request {
             let batch = self.mark_closed_payees(&proposer, batch).await?;
-            return proposer.serve(PeerRequest::CrossShard(batch)).await;
+            return proposer.serve(PeerRequest::CrossShard(batch, priority)).await;
         }
         if let PeerRequest::Customers(request) = request {
             return self.serve_customers(group, request).await;
@@ -430,7 +465,13 @@ impl ShardRouter {
     ) -> Result<Bytes, ServeError> {
         let is_slow =
             matches!(request, PeerRequest::Read(read) | PeerRequest::StaleRead(read) if read.is_slow_query());
-        let timeout = if is_slow { SLOW_QUERY_TIMEOUT } else { PEER_TIMEOUT };
+        let timeout = if is_slow {
+            SLOW_QUERY_TIMEOUT
+        } else if matches!(request, PeerRequest::CrossShard(_, Priority::Bulk)) {
+            BULK_PEER_TIMEOUT
+        } else {
+            PEER_TIMEOUT
+        };
         self.request_node_with_timeout(target, group, request, timeout).await
     }
 

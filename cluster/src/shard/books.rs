@@ -27,6 +27,7 @@ pub(crate) use customers::CustomerRecordsView;
 pub use grants::parse_rejection;
 pub(crate) use time::ClockSlew;
 
+use crate::shard::cross_shard_transfer::ranges::RANGES_ACCEPTED_RESPONSE;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{CrossShardTable, CrossShardTransfer};
 use crate::shard::cross_shard_transfer::tracker::TransferMilestone;
@@ -249,6 +250,7 @@ impl ShardLedger {
     }
 
     /// Returns whether this shard serves a cross-shard transfer's payer and will continue to.
+    #[inline]
     fn owns_payer(&self, transfer: &CrossShardTransfer) -> bool {
         let payer = transfer.transfer.debit_account_id;
         self.slot_ownership.as_ref().is_none_or(|slot_ownership| {
@@ -353,6 +355,14 @@ impl ShardLedger {
                 proposed_time_ns,
                 steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
             )?,
+            steps::kind::ACCEPT_RANGES_ON_SOURCE => {
+                let ranges = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
+                self.apply_leg_decisions(
+                    proposed_time_ns,
+                    &self.cross_shard_transfers.expand_ranges(ranges),
+                )?;
+                Bytes::from_static(RANGES_ACCEPTED_RESPONSE)
+            }
             steps::kind::END_LEG_ON_TARGET => {
                 let (_pair, ends) = steps::decode_step(body).map_err(invalid_entry_error)?;
                 self.resolve_legs(proposed_time_ns, ends)?
@@ -390,7 +400,7 @@ impl ShardLedger {
         };
         self.record_usage(counts, number, &response);
         self.cross_shard_transfers.void_expired(self.shard.book());
-        self.cross_shard_transfers.clear_unused_initiators();
+        self.cross_shard_transfers.compact();
         Ok(response)
     }
 
@@ -575,6 +585,7 @@ impl ShardLedger {
 struct ClearingAccounts(Vec<(AccountId, LedgerCode)>);
 
 impl ClearingAccounts {
+    #[inline]
     fn add(&mut self, id: AccountId, ledger: LedgerCode) {
         if let Err(index) = self.0.binary_search(&(id, ledger)) {
             self.0.insert(index, (id, ledger));

@@ -6,7 +6,8 @@
 //! source shard   decide   post payer -> clearing, or release the reservation and store the target's reason
 //! ```
 //! A payment therefore has one record on each shard, under its own id, and both records show the payer and
-//! the payee ([`fen_book::clearing`]). The requester is stored until the record exists ([`requesters`]).
+//! the payee ([`fen_book::clearing`]). The requester is stored until the record exists ([`requesters`]). Payments
+//! that were accepted in full are decided in [`ranges`].
 //!
 //! A transfer that only reserves (`pending`) has its own records on both shards: `out` and `in` reserve, and
 //! it stays *reserved* after `decide`. The source decides how it ends, by the client's post or void or by the
@@ -49,6 +50,7 @@
 //! `tests/cross_shard.rs` (three nodes whose leaders are killed). `testing/sim/tests/cross_shard_model.rs` checks a
 //! model of the protocol exhaustively.
 
+pub mod ranges;
 pub mod requesters;
 pub mod steps;
 pub(crate) mod submit;

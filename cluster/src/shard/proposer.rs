@@ -91,7 +91,19 @@ struct ResponseWaiter {
 
 /// Batches and proposes a shard's commands; see the module documentation. Cheap to clone.
 #[derive(Clone)]
-pub struct Proposer {
+pub struct Proposer(Arc<ProposerState>);
+
+impl std::ops::Deref for Proposer {
+    type Target = ProposerState;
+
+    fn deref(&self) -> &ProposerState {
+        &self.0
+    }
+}
+
+/// The state that the clones of a [`Proposer`] share. Every request clones the proposer, so it has one reference
+/// count.
+pub struct ProposerState {
     group: ReplicationGroup<ShardMachine>,
     queue: mpsc::Sender<QueuedCommand>,
     memory_budget: Arc<Semaphore>,
@@ -119,13 +131,15 @@ pub struct Proposer {
 }
 
 impl Proposer {
-    /// Starts the proposer, which stops when the last clone is dropped.
+    /// Starts the proposer, which stops when the last clone is dropped. It rejects the commands that are known to
+    /// fail on this shard's replicas.
     pub fn start(
         group: ReplicationGroup<ShardMachine>,
         hints: Arc<ProposerHints>,
         outcomes: Arc<CrossShardTracker>,
         (node, NodeEnvironment { clock, executor, indexes: data_dir, .. }): (NodeId, NodeEnvironment),
         (disk, lookup): (DiskSpace, Option<Arc<Lookup>>),
+        failures: ShardFailures,
     ) -> Self {
         let (queue, commands) = mpsc::channel(QUEUE_COMMANDS_MAX);
         let (step_queue, steps) = mpsc::channel(QUEUE_COMMANDS_MAX);
@@ -134,7 +148,7 @@ impl Proposer {
         let memory_budget = Arc::new(Semaphore::new(PENDING_KIB_MAX));
         let (retained_snapshot, snapshot_leader) = (RetainedSnapshot::default(), SnapshotLeader::default());
         let audit_cache = AuditCache::default();
-        let proposer = Self {
+        let proposer = Self(Arc::new(ProposerState {
             group,
             queue,
             memory_budget,
@@ -154,8 +168,8 @@ impl Proposer {
             tally: ClearingTally::default(),
             announced: AnnouncedIds::default(),
             repair_signal: Arc::default(),
-            failures: ShardFailures::default(),
-        };
+            failures,
+        }));
         tokio::spawn(advance_clock_when_idle(
             proposer.queue.downgrade(),
             proposer.group.clone(),
@@ -177,15 +191,9 @@ impl Proposer {
         Some((current, base.join(format!("shard-{group}"))))
     }
 
-    /// Makes the proposer reject commands that are known to fail on this shard's replicas.
-    #[must_use]
-    pub(crate) fn with_failures(self, failures: ShardFailures) -> Self {
-        Self { failures, ..self }
-    }
-
     /// Returns whether both are clones of the same proposer.
     pub(crate) fn is_same_instance(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.memory_budget, &other.memory_budget)
+        Arc::ptr_eq(&self.0, &other.0)
     }
 
     /// Returns the shard's replication group.

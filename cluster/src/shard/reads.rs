@@ -73,7 +73,9 @@ impl Proposer {
     async fn handle_request(&self, request: PeerRequest) -> Result<Bytes, ServeError> {
         match request {
             PeerRequest::Submit(command) => self.submit(command).await,
-            PeerRequest::CrossShard(batch) => submit::submit_cross_shard(self, self.outcomes(), batch).await,
+            PeerRequest::CrossShard(batch, priority) => {
+                submit::submit_cross_shard(self, batch, priority).await
+            }
             PeerRequest::Follow(entries) => self.propose_primary_site_entries(entries).await,
             PeerRequest::ReadIndex => {
                 let index = self.group().read_index().await?;

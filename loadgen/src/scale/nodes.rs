@@ -6,10 +6,8 @@ use crate::run_dir::RunDir;
 use crate::target::ClusterTarget;
 use crate::teardown;
 use fen_api::{Client, ClientOptions};
-use fen_cluster::config::CrossShardConfig;
 use fen_cluster::local::{
-    LocalCluster, LocalClusterLayout, NodeIpAssignment, SHARED_CPU_TIMING, write_cross_shard_config,
-    write_raft_timing_config,
+    LocalCluster, LocalClusterLayout, NodeIpAssignment, SHARED_CPU_TIMING, write_raft_timing_config,
 };
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -30,6 +28,7 @@ pub(super) struct ScaleCluster {
     pub(super) leaders: Vec<Client>,
     pub(super) processes: LocalCluster,
     size: u16,
+    is_bulk: bool,
     data_dir: RunDir,
 }
 
@@ -44,11 +43,11 @@ impl ScaleCluster {
             LocalClusterLayout { nodes: size, port, is_plaintext: true, hosts: NodeIpAssignment::Loopback };
         let files = layout.ensure_config_files(data_dir.path())?;
         write_raft_timing_config(&files, &SHARED_CPU_TIMING)?;
-        write_cross_shard_config(&files, CrossShardConfig { pacing_ms: plan.pacing_ms })?;
         let processes = LocalCluster::start_with_log_files(program, &files)?;
         let admin = ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_OPTIONS)?))?;
         teardown::lock_registry().processes = processes.process_ids();
-        let mut cluster = Self { admin, leaders: Vec::new(), processes, size, data_dir };
+        let mut cluster =
+            Self { admin, leaders: Vec::new(), processes, size, is_bulk: plan.is_bulk, data_dir };
         let shards = u32::from(size);
         cluster.admin.block_on(cluster.processes.bootstrap(shards))?;
         let is_spread =
@@ -67,7 +66,8 @@ impl ScaleCluster {
     /// Returns a new client for a shard's leader.
     pub(super) fn connect(&self, shard: usize) -> LoadResult<Client> {
         let address = self.processes.node_details(shard).3.to_string();
-        Ok(self.admin.block_on(async { Client::new(&[address], CLIENT_OPTIONS) })?)
+        let client = self.admin.block_on(async { Client::new(&[address], CLIENT_OPTIONS) })?;
+        Ok(if self.is_bulk { client.with_bulk_priority() } else { client })
     }
 
     /// Returns the number of nodes, which is also the number of shards.

@@ -2,7 +2,6 @@
 
 use crate::error::{LoadError, LoadResult};
 use fen_book::loan::command::ORDERS_MAX;
-use fen_cluster::config::CrossShardConfig;
 use fen_ledger::EVENTS_MAX;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -81,8 +80,8 @@ pub struct ScalePlan {
     pub cap: CapMechanism,
     /// The p99 latency limit of a capped run.
     pub p99_max: Duration,
-    /// The nodes' `cross_shard.pacing_ms`.
-    pub pacing_ms: u64,
+    /// Whether transfers are sent with bulk priority.
+    pub is_bulk: bool,
     /// The workload seed.
     pub seed: u64,
     /// A directory in which each cluster's data is retained. `None` uses temporary directories.
@@ -107,7 +106,7 @@ impl ScalePlan {
                 .clamp(1, DEFAULT_QUOTA_PERCENT_MAX),
             cap: CapMechanism::Auto,
             p99_max: Duration::from_secs(2),
-            pacing_ms: CrossShardConfig::default().pacing_ms,
+            is_bulk: true,
             seed: 42,
             data: None,
         }
@@ -134,8 +133,6 @@ impl ScalePlan {
             "--quota: 1 to 100 percent of one CPU".to_owned()
         } else if is_capped && self.quota_percent * largest > available_cpu_count() * 100 {
             format!("--quota: {largest} nodes at {} % exceed this machine's CPUs", self.quota_percent)
-        } else if !(1..=CrossShardConfig::PACING_MS_MAX).contains(&self.pacing_ms) {
-            format!("--pacing-ms: 1 to {}", CrossShardConfig::PACING_MS_MAX)
         } else if self.seed == 0 {
             "--seed must not be zero".to_owned()
         } else {

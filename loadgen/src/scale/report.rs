@@ -1,8 +1,7 @@
 //! The results of the scale-out benchmark, as they appear in its JSON.
 
-use super::plan::{ScaleMethod, ScalePlan};
+use super::plan::{ScaleMethod, ScalePlan, ScaleWorkload};
 use crate::machine::Machine;
-use fen_cluster::config::CrossShardConfig;
 use fen_cluster::local::SHARED_CPU_TIMING;
 use serde::{Deserialize, Serialize};
 
@@ -34,9 +33,9 @@ pub struct ScaleReport {
     pub quota_percent: Option<u32>,
     /// The p99 limit of a capped run.
     pub p99_ms_max: Option<f64>,
-    /// The nodes' `cross_shard.pacing_ms`.
+    /// The priority of the transfers: `bulk` or `normal`.
     #[serde(default)]
-    pub pacing_ms: u64,
+    pub priority: String,
     /// The workload's seed.
     pub seed: u64,
     /// The commit that the program was built from.
@@ -174,12 +173,12 @@ impl ScaleReport {
                 timing.heartbeat_ms, timing.election_ms_min, timing.election_ms_max
             ),
         ];
-        let default_pacing_ms = CrossShardConfig::default().pacing_ms;
-        if plan.pacing_ms != default_pacing_ms {
-            shared.push(format!(
-                "At every size, cross_shard.pacing_ms is {} instead of {default_pacing_ms}, which trades latency for CPU time.",
-                plan.pacing_ms
-            ));
+        if plan.is_bulk && plan.workload == ScaleWorkload::CrossShard {
+            shared.push(
+                "Transfers have bulk priority, so in a large cluster they wait up to a second for others. With \
+                 --priority normal, latency is lower and CPU time higher."
+                    .to_owned(),
+            );
         }
         Self {
             workload: plan.workload.name().to_owned(),
@@ -189,7 +188,7 @@ impl ScaleReport {
             window_seconds: plan.duration.as_secs(),
             quota_percent: is_capped.then_some(plan.quota_percent),
             p99_ms_max: is_capped.then_some(plan.p99_max.as_secs_f64() * 1e3),
-            pacing_ms: plan.pacing_ms,
+            priority: if plan.is_bulk { "bulk" } else { "normal" }.to_owned(),
             seed: plan.seed,
             commit: crate::commit().to_owned(),
             build: crate::build_profile().to_owned(),

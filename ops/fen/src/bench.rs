@@ -267,7 +267,7 @@ impl Arguments {
     fn build_plan(&self) -> Result<BenchmarkPlan, Failure> {
         let defaults = BenchmarkPlan::for_scenario(self.selected_scenario()?);
         if self.scale != scale::ScaleArgs::default() {
-            let options = "--nodes, --workload, --method, --quota, --cap, --p99-ms and --pacing-ms";
+            let options = "--nodes, --workload, --method, --quota, --cap, --p99-ms and --priority";
             return Err(Failure::usage(format!("{options} apply only to `scale`")));
         }
         if (self.fields.is_some() || self.connections.is_some()) && !defaults.scenario.posts_transfers() {

@@ -215,7 +215,7 @@ impl Model for PaymentLifeCycleModel {
                 }
             }
             Some(PaymentAction::Screen) => {
-                actions.extend([E::Done, E::Hold, E::Refused].map(ModelAction::Apply))
+                actions.extend([E::Done, E::Hold, E::Refused].map(ModelAction::Apply));
             }
             None => {
                 let assignments = [E::Assign(CreditTarget::Account), E::Assign(CreditTarget::Loan)];

@@ -169,6 +169,7 @@ impl Client {
                 token: self.shared.token.clone(),
                 reason: self.shared.reason.clone(),
                 reads_snapshots: self.shared.reads_snapshots,
+                is_bulk: self.shared.is_bulk,
                 server_side_timeout: None,
             },
         )

@@ -104,7 +104,8 @@ pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResul
     let strings = &session.messages().staff;
     let text = query_param(&query, "q").to_owned();
     if text.is_empty() {
-        return Ok(layout::render_page(&session, strings.customers, &start(&session).await).into_response());
+        return Ok(layout::render_page(&session, strings.customers, &render_customers_start(&session).await)
+            .into_response());
     }
     let search_text = text.clone();
     let may_see_files = session.has_permission(Permission::ReadFiles);

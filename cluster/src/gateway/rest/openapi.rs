@@ -146,6 +146,9 @@ fn header_parameters() -> Value {
                  stale, state; the response carries Fen-Age-Ms. By default the leader serves the \
                  read, which reflects every earlier acknowledged write. `snapshot`: `lookup_accounts` \
                  shows all accounts at one point in time, across shards"},
+        "Priority": {"name": "Fen-Priority", "in": "header", "schema": {"type": "string", "enum": ["bulk"]},
+            "description": "`bulk`: cross-shard transfers may wait about a second for others, which saves CPU \
+                time in a cluster with many shards"},
         "Reason": {"name": "Fen-Reason", "in": "header", "schema": String::schema(),
             "description": "The justification that the approver reads if the request needs approval: at most \
                 500 bytes of UTF-8, which may be percent-encoded after the prefix `UTF-8''` (RFC 8187)"},
@@ -188,8 +191,13 @@ fn describe_base_operation(method: &str, path: &str, usage: GeneratedClientUsage
             responses[status] = value!({"$ref": format!("#/components/responses/{name}")});
         }
     }
-    let headers =
-        [("TimeoutMs", true), ("Read", !is_post || path == "/v1/commands"), ("Reason", is_write)].into_iter();
+    let headers = [
+        ("TimeoutMs", true),
+        ("Read", !is_post || path == "/v1/commands"),
+        ("Reason", is_write),
+        ("Priority", is_post && ["/v1/transfers", "/v1/commands"].contains(&path)),
+    ]
+    .into_iter();
     let headers = headers.filter(|(_, applies)| *applies);
     let headers = headers.map(|(name, _)| value!({"$ref": format!("#/components/parameters/{name}")}));
     let parameters: Vec<Value> = describe_path_parameter(path, is_post).into_iter().chain(headers).collect();

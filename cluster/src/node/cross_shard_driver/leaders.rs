@@ -6,7 +6,7 @@
 use fen_net::NodeId;
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// Timeout for an attempt that starts with the known leader.
@@ -14,9 +14,9 @@ pub(super) const KNOWN_LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 /// A leader that responds more slowly is not recorded, because its next response might miss that timeout.
 const KNOWN_LEADER_LATENCY_MAX: Duration = Duration::from_millis(250);
 
-/// See the module documentation. Clones share state.
-#[derive(Clone, Default)]
-pub(super) struct KnownLeaders(Arc<Mutex<BTreeMap<GroupId, NodeId>>>);
+/// See the module documentation.
+#[derive(Default)]
+pub(super) struct KnownLeaders(Mutex<BTreeMap<GroupId, NodeId>>);
 
 impl KnownLeaders {
     /// Removes and returns a shard's known leader.

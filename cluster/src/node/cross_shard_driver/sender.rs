@@ -11,14 +11,15 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
+use crate::shard::cross_shard_transfer::ranges::{self, RANGES_ACCEPTED_RESPONSE};
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX, kind};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
 use fen_api::records;
-use fen_book::{CreateTransferStatus as Status, Transfer, TransferId};
+use fen_book::{CreateTransferStatus as Status, Timestamp, Transfer, TransferId};
 use fen_raft::GroupId;
-use futures_util::future::{join, join_all};
+use futures_util::future::{join_all, join3};
 use std::time::Duration;
 use tokio::time::Instant;
 use zerocopy::{Immutable, IntoBytes};
@@ -31,6 +32,9 @@ const STEP_RETRY_DELAY: Duration = Duration::from_millis(10);
 /// The responses of target shards, which the source shard records in its log.
 #[derive(Default)]
 pub(super) struct TargetShardResponses {
+    /// The payments that were accepted in full, with the timestamps of their reservations.
+    accepted: Vec<(Timestamp, LegDecision)>,
+    /// All other decisions.
     decisions: Vec<LegDecision>,
     /// The reservations whose legs were posted or voided.
     ended: Vec<TransferId>,
@@ -38,10 +42,11 @@ pub(super) struct TargetShardResponses {
 
 impl TargetShardResponses {
     pub(super) fn is_empty(&self) -> bool {
-        self.decisions.is_empty() && self.ended.is_empty()
+        self.accepted.is_empty() && self.decisions.is_empty() && self.ended.is_empty()
     }
 
     pub(super) fn append(&mut self, other: Self) {
+        self.accepted.extend(other.accepted);
         self.decisions.extend(other.decisions);
         self.ended.extend(other.ended);
     }
@@ -55,8 +60,7 @@ enum StepDestination<'a> {
     Target(StreamKey, &'a [CrossShardTransfer]),
 }
 
-/// Submits the steps of one source shard. Cheap to clone.
-#[derive(Clone)]
+/// Submits the steps of one source shard.
 pub(super) struct StepSender {
     router: ShardRouter,
     proposer: Proposer,
@@ -77,24 +81,58 @@ impl StepSender {
         transfers: &[CrossShardTransfer],
     ) -> Result<TargetShardResponses, ServeError> {
         let target = StepDestination::Target(key, transfers);
-        Ok(if key.awaits_decision {
-            TargetShardResponses {
-                decisions: self.deliver_incoming_legs(target, transfers).await?,
-                ended: Vec::new(),
+        let mut responses = TargetShardResponses::default();
+        if !key.awaits_decision {
+            responses.ended = Box::pin(self.resolve_legs(target, transfers)).await?;
+            return Ok(responses);
+        }
+        responses.accepted.reserve(transfers.len());
+        // Aborted payments are out of order, and the ids then do not match.
+        for (open, decision) in transfers.iter().zip(self.deliver_incoming_legs(target, transfers).await?) {
+            match ranges::timestamp_if_accepted(open, &decision) {
+                Some(timestamp) => responses.accepted.push((timestamp, decision)),
+                None => responses.decisions.push(decision),
             }
-        } else {
-            TargetShardResponses { decisions: Vec::new(), ended: self.resolve_legs(target, transfers).await? }
-        })
+        }
+        Ok(responses)
     }
 
     /// Records responses in the source shard's log. The commands are submitted together, so that they share a
-    /// log entry.
-    pub(super) async fn record_responses(&self, responses: &TargetShardResponses) -> Result<(), ServeError> {
+    /// log entry. `uses_ranges` is whether the shard's behaviour version allows ranges.
+    pub(super) async fn record_responses(
+        &self,
+        responses: &TargetShardResponses,
+        uses_ranges: bool,
+    ) -> Result<(), ServeError> {
+        let accepted = responses.accepted.chunks(TRANSFERS_PER_STEP_MAX);
+        let accepted = accepted.map(|chunk| self.record_accepted(chunk, uses_ranges));
         let decided =
             responses.decisions.chunks(TRANSFERS_PER_STEP_MAX).map(|chunk| self.record_decisions(chunk));
         let ended = responses.ended.chunks(TRANSFERS_PER_STEP_MAX).map(|chunk| self.record_leg_ends(chunk));
-        let (decided, ended) = join(join_all(decided), join_all(ended)).await;
-        decided.into_iter().chain(ended).collect()
+        let (accepted, decided, ended) = join3(join_all(accepted), join_all(decided), join_all(ended)).await;
+        accepted.into_iter().chain(decided).chain(ended).collect()
+    }
+
+    /// Records accepted payments as ranges. If that fails for any reason, falls back to individual decisions, which
+    /// are retried and can isolate a payment that fails an assertion.
+    async fn record_accepted(
+        &self,
+        accepted: &[(Timestamp, LegDecision)],
+        uses_ranges: bool,
+    ) -> Result<(), ServeError> {
+        if uses_ranges && !self.router.directory().has_skipped_commands(GroupId(self.source)) {
+            let ranges =
+                ranges::merge_into_ranges(accepted.iter().map(|(timestamp, _)| *timestamp).collect());
+            let command =
+                encode_step_command(StepDestination::Source, kind::ACCEPT_RANGES_ON_SOURCE, &ranges);
+            let response = self.router.submit_if_writable(&self.proposer, command);
+            let response = tokio::time::timeout(STEP_ATTEMPT_TIMEOUT, response).await;
+            if matches!(response, Ok(Ok(response)) if response == RANGES_ACCEPTED_RESPONSE) {
+                return Ok(());
+            }
+        }
+        let decisions: Vec<LegDecision> = accepted.iter().map(|(_, decision)| *decision).collect();
+        Box::pin(self.record_decisions(&decisions)).await
     }
 
     async fn record_decisions(&self, decisions: &[LegDecision]) -> Result<(), ServeError> {
@@ -214,7 +252,8 @@ impl StepSender {
         let mut requested: Vec<Transfer> = transfers.iter().map(|transfer| transfer.transfer).collect();
         let (mut decisions, failing) = self.run_step(target, kind::APPLY_LEG_ON_TARGET, &requested).await?;
         if !failing.is_empty() {
-            decisions = self.abort_failing_payments(target, &mut requested, (decisions, failing)).await?;
+            decisions =
+                Box::pin(self.abort_failing_payments(target, &mut requested, (decisions, failing))).await?;
         }
         let decisions = steps::copy_unaligned_records::<LegDecision>(&decisions).unwrap_or_default();
         if !decisions.iter().map(|decision| decision.id).eq(requested.iter().map(|transfer| transfer.id)) {

@@ -10,17 +10,22 @@
 //!
 //! A lone stream and large requests cause no pause.
 //!
+//! Each [`Priority`] has its own streams. Those of bulk transfers have a much longer interval, and their large
+//! requests are sent at once.
+//!
 //! The responses of a round share one log entry on the source too. They wait for the round's last response, but
 //! only for a time in proportion to its size, so that a slow shard holds up no others.
 
 use crate::config::CrossShardConfig;
 use crate::directory::Directory;
+use crate::peer_request::Priority;
 use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_book::home::{Home, home};
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// A request with fewer transfers is small: its fixed cost is a significant part of its total cost.
 const SMALL_REQUEST_TRANSFERS: usize = 256;
@@ -30,11 +35,6 @@ const TRANSFERS_PER_MS: usize = 128;
 const PACED_REQUESTS_MAX: u64 = 32;
 /// The longest pause with any configuration, in milliseconds. It is well below the timeouts of clients.
 const PAUSE_MS_MAX: u64 = 1_024;
-
-/// Returns the longest pause between two rounds, and the longest wait for a round's responses, in milliseconds.
-fn pause_ms_max(config: CrossShardConfig) -> u64 {
-    (config.pacing_ms * PACED_REQUESTS_MAX).min(PAUSE_MS_MAX)
-}
 
 /// Identifies a stream. Its transfers can be sent in one command.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -73,9 +73,13 @@ impl StreamKey {
 /// The transfers of one request.
 pub(super) type StepRequest = (StreamKey, Vec<CrossShardTransfer>);
 
-/// The streams of one source shard.
-#[derive(Default)]
+/// The streams of one source shard and priority.
 pub(super) struct CrossShardStreams {
+    priority: Priority,
+    /// The pause that each small request after the first adds.
+    pacing_ms: u64,
+    /// The start of the next paced round.
+    paused_until: Option<Instant>,
     waiting: BTreeMap<StreamKey, VecDeque<CrossShardTransfer>>,
     /// The streams with a request in flight, and the round that sent it.
     in_flight: BTreeMap<StreamKey, RequestRound>,
@@ -91,6 +95,42 @@ struct RequestRound {
 }
 
 impl CrossShardStreams {
+    pub(super) fn new(priority: Priority, config: CrossShardConfig) -> Self {
+        let pacing_ms = match priority {
+            Priority::Normal => config.pacing_ms,
+            Priority::Bulk => config.bulk_pacing_ms,
+        };
+        let (waiting, in_flight) = Default::default();
+        Self { priority, pacing_ms, paused_until: None, waiting, in_flight, rounds_started: 0 }
+    }
+
+    /// Returns the end of the current pause, if there is one.
+    pub(super) fn paused_until(&self) -> Option<Instant> {
+        self.paused_until
+    }
+
+    /// Returns the longest pause between two rounds, and the longest wait for a round's responses.
+    fn pause_ms_max(&self) -> u64 {
+        (self.pacing_ms * PACED_REQUESTS_MAX).min(PAUSE_MS_MAX)
+    }
+
+    /// Returns the requests to send at `now`, which is `wall_clock_ns` on the wall clock, and starts or ends a pause.
+    pub(super) fn take_due_requests(&mut self, now: Instant, wall_clock_ns: u64) -> Vec<StepRequest> {
+        let has_paused = self.paused_until.take_if(|until| *until <= now).is_some();
+        if self.paused_until.is_some() && self.priority == Priority::Normal {
+            return Vec::new();
+        }
+        let interval_end = self.time_to_interval_end(wall_clock_ns).map(|pause| now + pause);
+        // A pause is never extended.
+        self.paused_until = interval_end.map(|end| self.paused_until.map_or(end, |until| until.min(end)));
+        // A paced round starts only at the end of a pause, together with those of other shards.
+        match (has_paused || interval_end.is_none(), self.priority) {
+            (true, _) => self.start_round(1),
+            (false, Priority::Bulk) => self.start_round(SMALL_REQUEST_TRANSFERS),
+            (false, Priority::Normal) => Vec::new(),
+        }
+    }
+
     pub(super) fn push(&mut self, key: StreamKey, transfer: CrossShardTransfer) {
         self.waiting.entry(key).or_default().push_back(transfer);
     }
@@ -99,15 +139,18 @@ impl CrossShardStreams {
         self.waiting.clear();
     }
 
-    /// Returns a request for each stream that has waiting transfers and no request in flight.
-    pub(super) fn start_round(&mut self, config: CrossShardConfig) -> Vec<StepRequest> {
-        let idle = self.waiting.iter_mut().filter(|(key, _)| !self.in_flight.contains_key(*key));
+    /// Returns a request for each stream that has at least `transfers_min` waiting transfers and no request in flight.
+    fn start_round(&mut self, transfers_min: usize) -> Vec<StepRequest> {
+        let idle = self
+            .waiting
+            .iter_mut()
+            .filter(|(key, queue)| queue.len() >= transfers_min && !self.in_flight.contains_key(*key));
         let requests: Vec<StepRequest> =
             idle.map(|(key, queue)| (*key, take_transfers_for_request(queue))).collect();
         self.waiting.retain(|_, queue| !queue.is_empty());
         let transfers: usize = requests.iter().map(|(_, transfers)| transfers.len()).sum();
-        let delay_ms = requests.len() as u64 * config.pacing_ms + (transfers / TRANSFERS_PER_MS) as u64;
-        let response_delay = Duration::from_millis(delay_ms.min(pause_ms_max(config)));
+        let delay_ms = requests.len() as u64 * self.pacing_ms + (transfers / TRANSFERS_PER_MS) as u64;
+        let response_delay = Duration::from_millis(delay_ms.min(self.pause_ms_max()));
         self.rounds_started += 1;
         let round = RequestRound { number: self.rounds_started, response_delay };
         self.in_flight.extend(requests.iter().map(|(key, _)| (*key, round)));
@@ -124,10 +167,14 @@ impl CrossShardStreams {
 
     /// Returns the time from `now_ns` on the wall clock to the end of the pacing interval, whose length depends on
     /// the number of small requests that are waiting. Returns `None` if no pacing is needed.
-    pub(super) fn time_to_interval_end(&self, config: CrossShardConfig, now_ns: u64) -> Option<Duration> {
-        let idle = self.waiting.iter().filter(|(key, _)| !self.in_flight.contains_key(*key));
-        let small_requests = idle.filter(|(_, queue)| queue.len() < SMALL_REQUEST_TRANSFERS).count() as u64;
-        let interval_ms = (small_requests.saturating_sub(1) * config.pacing_ms).min(pause_ms_max(config));
+    fn time_to_interval_end(&self, now_ns: u64) -> Option<Duration> {
+        // Otherwise bulk transfers that arrive during a round would be sent one stream at a time, as its responses come.
+        let counts_busy_streams = self.priority == Priority::Bulk;
+        let counted =
+            self.waiting.iter().filter(|(key, _)| counts_busy_streams || !self.in_flight.contains_key(*key));
+        let small_requests =
+            counted.filter(|(_, queue)| queue.len() < SMALL_REQUEST_TRANSFERS).count() as u64;
+        let interval_ms = (small_requests.saturating_sub(1) * self.pacing_ms).min(self.pause_ms_max());
         // Intervals are powers of two, so that those of shards under different loads end together.
         let interval_ns = 1_000_000_u64 << interval_ms.checked_ilog2()?;
         Some(Duration::from_nanos(interval_ns - now_ns % interval_ns))
@@ -148,6 +195,10 @@ mod tests {
     use super::*;
     use fen_book::Transfer;
 
+    fn default_streams(priority: Priority) -> CrossShardStreams {
+        CrossShardStreams::new(priority, CrossShardConfig::default())
+    }
+
     fn sample_stream_key(target: u32) -> StreamKey {
         StreamKey { to: GroupId(target), is_payee_moving: false, pair: (1, target), awaits_decision: true }
     }
@@ -159,17 +210,14 @@ mod tests {
 
     /// Counts the requests for one second of load: each millisecond, 10 transfers to the next shards in turn.
     fn simulate_request_count(shards: u32) -> usize {
-        let (mut streams, mut targets) = (CrossShardStreams::default(), (2..=shards).cycle());
+        let (mut streams, mut targets) = (default_streams(Priority::Normal), (2..=shards).cycle());
         let (mut requests, mut paused_until) = (0, Duration::ZERO);
         for now_ms in 0..1_000 {
             targets.by_ref().take(10).for_each(|target| push(&mut streams, target));
             let now = Duration::from_millis(now_ms);
             if now >= paused_until {
-                paused_until = now
-                    + streams
-                        .time_to_interval_end(CrossShardConfig::default(), now_ms * 1_000_000)
-                        .unwrap_or_default();
-                let round = streams.start_round(CrossShardConfig::default());
+                paused_until = now + streams.time_to_interval_end(now_ms * 1_000_000).unwrap_or_default();
+                let round = streams.start_round(1);
                 requests += round.len();
                 for (key, _) in round {
                     streams.finish(key);
@@ -191,48 +239,60 @@ mod tests {
     #[test]
     fn interval_follows_the_configured_pacing_up_to_a_second() {
         let interval_ms = |shards: u32, pacing_ms: u64| {
-            let mut streams = CrossShardStreams::default();
+            let config = CrossShardConfig { pacing_ms, ..CrossShardConfig::default() };
+            let mut streams = CrossShardStreams::new(Priority::Normal, config);
             (2..=shards).for_each(|target| push(&mut streams, target));
-            streams.time_to_interval_end(CrossShardConfig { pacing_ms }, 0).unwrap_or_default().as_millis()
+            streams.time_to_interval_end(0).unwrap_or_default().as_millis()
         };
         assert_eq!([2, 8, 24, 200].map(|shards| interval_ms(shards, 2)), [0, 8, 32, 64]);
         assert_eq!([2, 8, 24, 200].map(|shards| interval_ms(shards, 64)), [0, 256, 1_024, 1_024]);
     }
 
     #[test]
+    fn small_bulk_requests_wait_for_their_interval_and_large_ones_do_not() {
+        let (mut streams, start) = (default_streams(Priority::Bulk), Instant::now());
+        let due_targets = |streams: &mut CrossShardStreams, ms: u64| {
+            let requests = streams.take_due_requests(start + Duration::from_millis(ms), ms * 1_000_000);
+            requests.iter().map(|(key, _)| key.to.0).collect::<Vec<_>>()
+        };
+        (2..=6).for_each(|target| push(&mut streams, target));
+        assert_eq!(due_targets(&mut streams, 10), [0; 0]);
+        assert_eq!(streams.paused_until(), Some(start + Duration::from_millis(256)));
+        // More streams would mean a longer interval, but the waiting transfers keep their time.
+        (7..=24).for_each(|target| push(&mut streams, target));
+        (0..SMALL_REQUEST_TRANSFERS).for_each(|_| push(&mut streams, 3));
+        assert_eq!(due_targets(&mut streams, 255), [3]);
+        assert_eq!(due_targets(&mut streams, 256).len(), 22);
+        // A lone stream does not wait.
+        push(&mut streams, 25);
+        assert_eq!(due_targets(&mut streams, 257), [25]);
+    }
+
+    #[test]
     fn responses_of_an_unpaced_round_wait_for_its_last() {
-        let mut streams = CrossShardStreams::default();
+        let mut streams = default_streams(Priority::Normal);
         for target in [2, 3] {
             (0..512).for_each(|_| push(&mut streams, target));
         }
-        assert_eq!(streams.time_to_interval_end(CrossShardConfig::default(), 0), None);
-        assert!(
-            streams
-                .start_round(CrossShardConfig::default())
-                .iter()
-                .all(|(_, transfers)| transfers.len() == 512)
-        );
+        assert_eq!(streams.time_to_interval_end(0), None);
+        assert!(streams.start_round(1).iter().all(|(_, transfers)| transfers.len() == 512));
         assert_eq!([2, 3].map(|target| streams.finish(sample_stream_key(target)).as_millis()), [12, 0]);
     }
 
     #[test]
     fn unresponsive_stream_delays_only_its_first_round() {
-        let mut streams = CrossShardStreams::default();
+        let mut streams = default_streams(Priority::Normal);
         push(&mut streams, 2);
         push(&mut streams, 3);
-        assert_eq!(streams.start_round(CrossShardConfig::default()).len(), 2);
+        assert_eq!(streams.start_round(1).len(), 2);
         assert_eq!(streams.finish(sample_stream_key(3)), Duration::from_millis(4));
         push(&mut streams, 2);
         push(&mut streams, 3);
-        assert_eq!(streams.time_to_interval_end(CrossShardConfig::default(), 0), None);
-        let round = streams.start_round(CrossShardConfig::default());
+        assert_eq!(streams.time_to_interval_end(0), None);
+        let round = streams.start_round(1);
         assert_eq!(round.iter().map(|(key, _)| key.to.0).collect::<Vec<_>>(), [3]);
         assert_eq!(streams.finish(sample_stream_key(3)), Duration::ZERO);
         streams.finish(sample_stream_key(2));
-        assert_eq!(
-            streams.start_round(CrossShardConfig::default()).len(),
-            1,
-            "the waiting transfer was kept"
-        );
+        assert_eq!(streams.start_round(1).len(), 1, "the waiting transfer was kept");
     }
 }

@@ -137,7 +137,7 @@ impl ShardRouter {
             PeerRequest::Submit(_)
             | PeerRequest::Follow(_)
             | PeerRequest::OnBehalfOf(..)
-            | PeerRequest::CrossShard(_)
+            | PeerRequest::CrossShard(..)
             | PeerRequest::Texts(_)
             | PeerRequest::Console(_)
             | PeerRequest::Customers(_)

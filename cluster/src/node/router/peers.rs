@@ -91,7 +91,7 @@ impl ShardRouter {
         peer_request: PeerRequest,
     ) -> Result<Bytes, ServeError> {
         if group == GroupId::DIRECTORY {
-            self.serve_directory_request(peer_request).await.map_err(ServeError::from)
+            Box::pin(self.serve_directory_request(peer_request)).await.map_err(ServeError::from)
         } else {
             self.serve_locally(group, peer_request).await
         }
@@ -192,11 +192,15 @@ impl ForwardHandler for ShardRouter {
                 {
                     Err(ServeError::Busy)
                 }
-                Ok(PeerRequest::Texts(peer_request)) => router.serve_texts_request(peer_request).await,
+                Ok(PeerRequest::Texts(peer_request)) => {
+                    Box::pin(router.serve_texts_request(peer_request)).await
+                }
                 Ok(PeerRequest::Console(peer_request)) => {
                     Box::pin(router.serve_peer_console_request(&peer_request)).await
                 }
-                Ok(PeerRequest::Customers(peer_request)) => router.serve_customers(group, peer_request).await,
+                Ok(PeerRequest::Customers(peer_request)) => {
+                    Box::pin(router.serve_customers(group, peer_request)).await
+                }
                 Ok(PeerRequest::OnBehalfOf(context, peer_request))
                     if can_return_customer_data(&peer_request) =>
                 {

@@ -43,7 +43,7 @@ impl ShardRouter {
 
     /// Returns whether a shard's leader and every other reachable replica reject an empty write.
     async fn all_replicas_reject_writes(&self, group: GroupId, holders: &[u64], deadline: Instant) -> bool {
-        let probe = PeerRequest::CrossShard(Bytes::new());
+        let probe = PeerRequest::CrossShard(Bytes::new(), crate::peer_request::Priority::Normal);
         let probes = holders.iter().map(|node| self.send_to_node(NodeId(*node), group, &probe));
         let Ok(responses) = tokio::time::timeout_at(deadline, join_all(probes)).await else { return false };
         let mut fenced = Vec::new();
@@ -68,7 +68,7 @@ impl ShardRouter {
         let is_write = if let PeerRequest::Submit(command) = request {
             command.kind != PULSE
         } else {
-            matches!(request, PeerRequest::CrossShard(_) | PeerRequest::Batch(_))
+            matches!(request, PeerRequest::CrossShard(..) | PeerRequest::Batch(_))
         };
         if !is_write {
             return Ok(());

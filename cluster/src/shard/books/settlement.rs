@@ -22,7 +22,7 @@ impl ShardLedger {
         target_decisions: &[LegDecision],
     ) -> io::Result<Bytes> {
         let mut settles = Vec::new();
-        let mut decisions = SingleRecordDecisions::default();
+        let mut decisions = SingleRecordDecisions::with_capacity(target_decisions.len());
         let mut results = Vec::with_capacity(target_decisions.len());
         for (index, decision) in target_decisions.iter().enumerate() {
             if index.is_multiple_of(PREFETCHED_PAYMENTS_COUNT) {
@@ -116,6 +116,7 @@ impl ShardLedger {
         results: &mut [(PackedResult, EventDisposition)],
     ) -> io::Result<()> {
         let mut first = 0;
+        self.settled.reserve(decisions.events.len());
         for same_caller in decisions.callers.chunk_by(|left, right| left == right) {
             let last = first + same_caller.len();
             let name = self.cross_shard_transfers.initiators().name(same_caller[0]).to_owned();
@@ -159,7 +160,6 @@ impl ShardLedger {
 
 /// The targets' decisions on single-record payments: the events for the book, their callers, and the indexes
 /// of their results.
-#[derive(Default)]
 struct SingleRecordDecisions {
     events: Vec<Transfer>,
     callers: Vec<u32>,
@@ -167,6 +167,14 @@ struct SingleRecordDecisions {
 }
 
 impl SingleRecordDecisions {
+    fn with_capacity(count: usize) -> Self {
+        Self {
+            events: Vec::with_capacity(count),
+            callers: Vec::with_capacity(count),
+            indexes: Vec::with_capacity(count),
+        }
+    }
+
     fn add(&mut self, index: usize, caller: u32, event: Transfer) {
         self.events.push(event);
         self.callers.push(caller);

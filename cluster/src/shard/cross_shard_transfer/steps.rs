@@ -10,6 +10,7 @@
 //!          the clearing account and may differ from the sender and receiver: see `books/split_command.rs`
 //!          response: a [`LegDecision`] for each
 //! decide   a [`LegDecision`] for each; response: a result for each
+//! accept   the `decide` step for [ranges](super::ranges) of payments that were accepted in full; response: one zero
 //! end      16 bytes as for `in`; then a [`LegEnd`] for each; response: a result for each
 //! ended    16-byte ids; no response
 //! abandon  as `in`; a transfer that has not arrived yet never will. Response: a [`LegDecision`] for each
@@ -37,6 +38,8 @@ pub mod kind {
     /// On the target: permanently reject a leg that fails an assertion on every attempt. Since behaviour
     /// version 5.
     pub const ABANDON_LEG_ON_TARGET: u16 = 261;
+    /// On the source: post ranges of payments. Since behaviour version 6.
+    pub const ACCEPT_RANGES_ON_SOURCE: u16 = 262;
 
     /// Not a step: activates the behaviour version in the two-byte body.
     pub const ACTIVATE_BEHAVIOUR: u16 = 320;
@@ -52,7 +55,7 @@ pub mod kind {
 
     /// Returns whether a kind number is a cross-shard step.
     pub fn is_cross_shard_step_kind(number: u16) -> bool {
-        (RESERVE_ON_SOURCE..=ABANDON_LEG_ON_TARGET).contains(&number)
+        (RESERVE_ON_SOURCE..=ACCEPT_RANGES_ON_SOURCE).contains(&number)
     }
 
     /// Returns whether the command results from a step in another shard's log. All others result from a
@@ -80,12 +83,14 @@ pub fn mark_ledger_initiated(payment: &Transfer) -> Transfer {
 }
 
 /// Returns the transfer as a book sees it.
+#[inline]
 pub fn without_ledger_initiated_flag(transfer: &Transfer) -> Transfer {
     Transfer { flags: transfer.flags.without(LEDGER_INITIATED_FLAG), ..*transfer }
 }
 
 /// Returns whether the transfer pays an amount due on a receivable. Paying for a purchased part counts as the
 /// buyer's own payment.
+#[inline]
 pub fn pays_due_receivable(transfer: &Transfer) -> bool {
     transfer.flags.contains(LEDGER_INITIATED_FLAG) && transfer.code.get() != SALE_CODE
 }
@@ -97,6 +102,7 @@ pub const TRANSFERS_PER_STEP_MAX: usize = 4_096;
 pub const STEP_HEADER_BYTES: usize = 16;
 
 /// Marks a transfer as cross-shard, for submission to the source's log.
+#[inline]
 pub fn mark_cross_shard(transfer: &Transfer, target: u32) -> Transfer {
     Transfer {
         flags: transfer.flags.with(CROSS_SHARD_FLAG),
@@ -117,6 +123,7 @@ pub fn with_payee_code(marked: &Transfer, code: Code) -> Transfer {
 }
 
 /// Returns the payee's account code, if the marked transfer carries it.
+#[inline]
 pub fn payee_code_of(marked: &Transfer) -> Option<Code> {
     let mark = marked.timestamp.get();
     let code = u16::try_from(mark >> PAYEE_CODE_SHIFT & u64::from(u16::MAX)).ok()?;
@@ -124,6 +131,7 @@ pub fn payee_code_of(marked: &Transfer) -> Option<Code> {
 }
 
 /// Returns the original transfer and its target shard, if it is marked as cross-shard.
+#[inline]
 pub fn unmark_cross_shard(transfer: &Transfer) -> Option<(Transfer, u32)> {
     let target = u32::try_from(transfer.timestamp.get() & u64::from(u32::MAX)).ok()?;
     let original =
@@ -167,6 +175,7 @@ pub enum EventDisposition {
 }
 
 /// Appends an event's result.
+#[inline]
 pub fn put_result(into: &mut BytesMut, result: PackedResult, disposition: EventDisposition) {
     records::pack_result(into, result);
     let offset = into.len() - RESULT_BYTES + 10;
@@ -205,11 +214,13 @@ const _: () = assert!(size_of::<LegDecision>() == 48);
 
 impl LegDecision {
     /// Creates the decision for a leg.
+    #[inline]
     pub fn new(id: TransferId, status: CreateTransferStatus, amount: Amount) -> Self {
         Self { id, amount, status: status.number(), reserved: [0; 14] }
     }
 
     /// Returns the status, or `None` if this release does not know it.
+    #[inline]
     pub fn status(&self) -> Option<CreateTransferStatus> {
         CreateTransferStatus::from_number(self.status)
     }

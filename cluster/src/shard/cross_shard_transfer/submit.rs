@@ -3,6 +3,7 @@
 
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
+use crate::peer_request::Priority;
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, kind};
 use crate::shard::cross_shard_transfer::tracker::{CrossShardTracker, OutcomeListener, TransferMilestone};
 use crate::shard::proposer::Proposer;
@@ -43,7 +44,12 @@ struct AwaitedOutcomes {
 }
 
 impl AwaitedOutcomes {
-    fn listen(tracker: &CrossShardTracker, events: &[Transfer], submitted: &[usize]) -> Self {
+    fn listen(
+        tracker: &CrossShardTracker,
+        events: &[Transfer],
+        submitted: &[usize],
+        priority: Priority,
+    ) -> Self {
         let (mut positions, mut all) =
             (Vec::with_capacity(submitted.len()), Vec::with_capacity(submitted.len()));
         for index in submitted {
@@ -52,7 +58,11 @@ impl AwaitedOutcomes {
                 all.push((id, milestone));
             });
         }
-        Self { listener: tracker.register_listener(&all), positions, received: vec![[None; 2]; events.len()] }
+        Self {
+            listener: tracker.register_listener(&all, priority),
+            positions,
+            received: vec![[None; 2]; events.len()],
+        }
     }
 
     /// Waits for an event to reach a milestone and returns the result.
@@ -72,16 +82,16 @@ impl AwaitedOutcomes {
 /// Executes a batch of `out` events on the source shard. Every result is final or [`EventDisposition::Known`].
 pub(crate) async fn submit_cross_shard(
     proposer: &Proposer,
-    tracker: &CrossShardTracker,
     body: Bytes,
+    priority: Priority,
 ) -> Result<Bytes, ServeError> {
     let events = steps::copy_unaligned_records::<Transfer>(&body).ok_or_else(|| {
         ServeError::Rejected(format!("{} bytes are not a whole number of records", body.len()))
     })?;
-    if !tracker.can_admit_batch(&events) {
+    if !proposer.outcomes().can_admit_batch(&events) {
         return Err(ServeError::Busy);
     }
-    let results = submit_and_await_final_results(proposer, tracker, &body, &events).await?;
+    let results = submit_and_await_final_results(proposer, &body, &events, priority).await?;
     let mut packed = BytesMut::with_capacity(results.len() * RESULT_BYTES);
     for (result, disposition) in results {
         steps::put_result(&mut packed, result, disposition);
@@ -119,9 +129,9 @@ fn encode_selected_events(events: &[Transfer], indexes: &[usize]) -> Bytes {
 
 async fn submit_and_await_final_results(
     proposer: &Proposer,
-    tracker: &CrossShardTracker,
     batch: &Bytes,
     events: &[Transfer],
+    priority: Priority,
 ) -> Result<Vec<(PackedResult, EventDisposition)>, ServeError> {
     let aborted = wait_until_aborted(proposer);
     tokio::pin!(aborted);
@@ -130,7 +140,7 @@ async fn submit_and_await_final_results(
     let mut remaining: Vec<usize> = (0..events.len()).collect();
     while !remaining.is_empty() {
         // Listen before submitting, so that no result is missed.
-        let mut outcomes = AwaitedOutcomes::listen(tracker, events, &remaining);
+        let mut outcomes = AwaitedOutcomes::listen(proposer.outcomes(), events, &remaining, priority);
         let body = if remaining.len() == events.len() {
             batch.clone()
         } else {
@@ -159,10 +169,14 @@ async fn submit_and_await_final_results(
                 (EventDisposition::InFlight | EventDisposition::AlreadyInFlight, false)
                 | (EventDisposition::RetryAfterDecision, _) => TransferMilestone::Decision,
             };
-            let outcome = tokio::select! {
-                biased;
-                outcome = outcomes.wait_for(index, milestone) => outcome,
-                error = &mut aborted => return Err(error),
+            let outcome = if let Some(outcome) = outcomes.received[index][milestone as usize] {
+                outcome
+            } else {
+                tokio::select! {
+                    biased;
+                    outcome = outcomes.wait_for(index, milestone) => outcome,
+                    error = &mut aborted => return Err(error),
+                }
             };
             if disposition == EventDisposition::RetryAfterDecision {
                 retries.push(index);

@@ -1,10 +1,14 @@
 //! The table of open cross-shard transfers on their source shard. It is part of the shard's replicated state.
 
+use crate::shard::cross_shard_transfer::ranges::{AcceptedRange, RowsByTimestamp};
 use crate::shard::cross_shard_transfer::requesters::RequesterNames;
+use crate::shard::cross_shard_transfer::steps::{LegDecision, TRANSFERS_PER_STEP_MAX};
 use crate::shard::error::CheckpointTableError;
 use fen_book::clearing::SHARD_NUMBER_MAX;
 use fen_book::slots::{SlotIndex, hash_of};
-use fen_book::{Amount, Book, LedgerCode, Timestamp, Transfer, TransferFlags, TransferId};
+use fen_book::{
+    Amount, Book, CreateTransferStatus, LedgerCode, Timestamp, Transfer, TransferFlags, TransferId,
+};
 use fen_ledger::Total;
 use fen_store::checkpoint::PAGE_BYTES;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -63,6 +67,7 @@ const _: () = assert!(size_of::<CrossShardTransfer>() == 160);
 
 impl CrossShardTransfer {
     /// Creates the entry for a transfer that was just reserved on its source shard.
+    #[inline]
     pub fn new_reserved(transfer: Transfer, target: u32) -> Self {
         let expiry = if transfer.timeout.is_zero() {
             None
@@ -83,6 +88,7 @@ impl CrossShardTransfer {
 
     /// Returns the payer's shard at the start of the transfer. `local_shard` is the shard that holds this
     /// entry.
+    #[inline]
     pub fn source_shard(&self, local_shard: u32) -> u32 {
         let source = u32::from(u16::from_le_bytes(self.source));
         if source == 0 { local_shard } else { source }
@@ -97,6 +103,7 @@ impl CrossShardTransfer {
     }
 
     /// Returns the current stage.
+    #[inline]
     pub fn stage(&self) -> CrossShardStage {
         match self.stage {
             1 => CrossShardStage::Out,
@@ -107,17 +114,20 @@ impl CrossShardTransfer {
     }
 
     /// Creates the entry for a payment with one record on each side, given the index of its initiator.
+    #[inline]
     pub fn new_single_record(transfer: Transfer, target: u32, initiator: u32) -> Self {
         let transfer = Transfer { flags: transfer.flags.with(TransferFlags::TO_OTHER_SHARD), ..transfer };
         Self { posted: Amount::new(u128::from(initiator)), ..Self::new_reserved(transfer, target) }
     }
 
     /// Returns whether this is a payment with one record on each side.
+    #[inline]
     pub fn has_one_record(&self) -> bool {
         self.transfer.flags.contains(TransferFlags::TO_OTHER_SHARD)
     }
 
     /// Returns the initiator's index of a single-record payment.
+    #[inline]
     pub fn initiator_index(&self) -> u32 {
         u32::try_from(self.posted.get()).unwrap_or_default()
     }
@@ -142,6 +152,7 @@ pub struct CrossShardTable {
     index: SlotIndex,
     free: Vec<u32>,
     expiries: BTreeSet<(u64, TransferId)>,
+    by_timestamp: RowsByTimestamp,
     /// The queue of transfers awaiting a step, as ascending sequence numbers with their rows. Some entries
     /// are stale.
     due: VecDeque<(u64, u32)>,
@@ -155,6 +166,13 @@ pub struct CrossShardTable {
 
 fn row_index(slot: u32) -> usize {
     usize::try_from(slot).unwrap_or(usize::MAX)
+}
+
+/// Returns the single-record payment in a row, if it was reserved at `timestamp`.
+#[inline]
+fn payment_reserved_at(rows: &[Option<CrossShardRow>], timestamp: Timestamp, slot: u32) -> Option<&Transfer> {
+    let entry = &rows.get(row_index(slot))?.as_ref()?.entry;
+    (entry.has_one_record() && entry.transfer.timestamp == timestamp).then_some(&entry.transfer)
 }
 
 impl CrossShardTable {
@@ -213,16 +231,19 @@ impl CrossShardTable {
         sums
     }
 
+    #[inline]
     fn find_row_number(&self, id: TransferId) -> Option<u32> {
         let is_match = |slot| self.row(slot).is_some_and(|row| row.entry.transfer.id == id);
         self.index.find(hash_of(id.get()), is_match)
     }
 
+    #[inline]
     fn row(&self, slot: u32) -> Option<&CrossShardRow> {
         self.rows.get(row_index(slot))?.as_ref()
     }
 
     /// Returns the open entry for a transfer id.
+    #[inline]
     pub fn get(&self, id: TransferId) -> Option<&CrossShardTransfer> {
         self.row(self.find_row_number(id)?).map(|row| &row.entry)
     }
@@ -270,6 +291,20 @@ impl CrossShardTable {
         self.rows[row_index(slot)] = Some(CrossShardRow { entry, sequence: 0 });
         self.index.insert(hash_of(id.get()), slot);
         self.enqueue_by_stage(slot);
+        if entry.has_one_record() {
+            self.by_timestamp.push(entry.transfer.timestamp, slot);
+        }
+    }
+
+    /// Returns the decisions that ranges stand for. Payments that are already decided are left out.
+    pub fn expand_ranges(&self, ranges: &[AcceptedRange]) -> Vec<LegDecision> {
+        let mut decisions = Vec::with_capacity(self.len().min(TRANSFERS_PER_STEP_MAX));
+        self.by_timestamp.for_each_within(ranges, |timestamp, slot| {
+            if let Some(payment) = payment_reserved_at(&self.rows, timestamp, slot) {
+                decisions.push(LegDecision::new(payment.id, CreateTransferStatus::Created, payment.amount));
+            }
+        });
+        decisions
     }
 
     /// Moves a transfer to another stage.
@@ -309,6 +344,7 @@ impl CrossShardTable {
             self.rows.clear();
             self.free.clear();
             self.due.clear();
+            self.by_timestamp.clear();
         }
     }
 
@@ -372,11 +408,16 @@ impl CrossShardTable {
         }
     }
 
-    /// Clears the initiator names if no transfer is open. Called after each command.
-    pub fn clear_unused_initiators(&mut self) {
+    /// Drops the initiator names and index entries that no open transfer needs. Called after each command.
+    pub fn compact(&mut self) {
         if self.is_empty() {
             self.initiators.clear();
         }
+        if self.by_timestamp.len() > 2 * self.len() + STALE_ENTRIES_MIN {
+            self.by_timestamp
+                .retain(|timestamp, slot| payment_reserved_at(&self.rows, timestamp, slot).is_some());
+        }
+        self.by_timestamp.sort();
     }
 
     /// Returns the reservations that have expired in the book but are still open here. One whose payer is

@@ -26,6 +26,7 @@ use zerocopy::IntoBytes;
 mod cuts;
 mod limits;
 mod payments;
+mod ranges;
 
 const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 const USD_LEDGER: LedgerCode = LedgerCode::new(840);

@@ -1,8 +1,9 @@
 //! Shared state between a shard's state machine and its node's tasks: the number of transfers in flight, a
 //! work notification, and the listeners that wait for transfer outcomes.
 
+use crate::peer_request::Priority;
 use crate::shard::cross_shard_transfer::steps;
-use crate::shard::cross_shard_transfer::table::CrossShardTable;
+use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTable, CrossShardTransfer};
 use fen_api::records::PackedResult;
 use fen_book::slots::{SlotIndex, hash_of};
 use fen_book::{Transfer, TransferId};
@@ -44,6 +45,7 @@ struct OutcomeInbox {
 struct AwaitedMilestone {
     id: TransferId,
     milestone: TransferMilestone,
+    priority: Priority,
     /// The listener's unique number, or zero if the row is free.
     listener: u64,
     position: usize,
@@ -183,7 +185,11 @@ impl CrossShardTracker {
     }
 
     /// Registers a listener that is notified when this node settles any of these events.
-    pub fn register_listener(&self, milestones: &[(TransferId, TransferMilestone)]) -> OutcomeListener {
+    pub fn register_listener(
+        &self,
+        milestones: &[(TransferId, TransferMilestone)],
+        priority: Priority,
+    ) -> OutcomeListener {
         let inbox = Arc::new(OutcomeInbox::default());
         let mut waiting = lock_ignoring_poison(&self.waiting);
         waiting.last_number += 1;
@@ -194,6 +200,7 @@ impl CrossShardTracker {
             waiting.insert(AwaitedMilestone {
                 id: *id,
                 milestone: *milestone,
+                priority,
                 listener: number,
                 position,
                 previous,
@@ -202,6 +209,22 @@ impl CrossShardTracker {
         };
         let rows = milestones.iter().enumerate().map(register).collect();
         OutcomeListener { waiting: self.waiting.clone(), number, rows, inbox }
+    }
+
+    /// Visits each transfer with the priority of the first request that waits for its next step. If none waits, as
+    /// after a leader change, the priority is normal.
+    pub fn visit_with_priority<'a>(
+        &self,
+        transfers: impl Iterator<Item = &'a CrossShardTransfer>,
+        mut visit: impl FnMut(&CrossShardTransfer, Priority),
+    ) {
+        let waiting = lock_ignoring_poison(&self.waiting);
+        for open in transfers {
+            let is_undecided = open.stage() == CrossShardStage::Out;
+            let milestone = if is_undecided { TransferMilestone::Decision } else { TransferMilestone::End };
+            let row = waiting.first_waiting_row(open.transfer.id, milestone);
+            visit(open, row.map_or(Priority::Normal, |row| waiting.rows[row_number_to_index(row)].priority));
+        }
     }
 
     /// Delivers results to all listeners that wait for them.
@@ -284,20 +307,18 @@ mod tests {
     fn results_reach_exactly_their_listeners() {
         let (tracker, id) = (CrossShardTracker::default(), TransferId::new);
         let decision = |number| (id(number), TransferMilestone::Decision);
-        let first = tracker.register_listener(&[
-            decision(1),
-            decision(2),
-            (id(2), TransferMilestone::End),
-            decision(1),
-        ]);
-        let second = tracker.register_listener(&[decision(2), decision(3)]);
+        let first = tracker.register_listener(
+            &[decision(1), decision(2), (id(2), TransferMilestone::End), decision(1)],
+            Priority::Normal,
+        );
+        let second = tracker.register_listener(&[decision(2), decision(3)], Priority::Normal);
         tracker.deliver_results(vec![
             (TransferMilestone::Decision, id(2), sample_result(7)),
             (TransferMilestone::Decision, id(9), sample_result(8)),
         ]);
         assert_eq!((received_outcomes(&first), received_outcomes(&second)), (vec![(1, 7)], vec![(0, 7)]));
         // The delivered rows now belong to another listener, which keeps them when the first one is dropped.
-        let third = tracker.register_listener(&[decision(2), decision(1)]);
+        let third = tracker.register_listener(&[decision(2), decision(1)], Priority::Normal);
         drop(first);
         let deliver_one = |milestone, number, status| {
             tracker.deliver_results(vec![(milestone, id(number), sample_result(status))]);
@@ -312,13 +333,31 @@ mod tests {
     }
 
     #[test]
+    fn transfer_has_the_priority_of_its_waiting_request() {
+        let (tracker, id) = (CrossShardTracker::default(), TransferId::new);
+        let open = [1, 2, 3].map(|number| {
+            CrossShardTransfer::new_reserved(Transfer { id: id(number), ..Transfer::default() }, 2)
+        });
+        let priorities = || {
+            let mut priorities = Vec::new();
+            tracker.visit_with_priority(open.iter(), |_, priority| priorities.push(priority));
+            priorities
+        };
+        let bulk = tracker.register_listener(&[(id(1), TransferMilestone::Decision)], Priority::Bulk);
+        let _normal = tracker.register_listener(&[(id(2), TransferMilestone::Decision)], Priority::Normal);
+        assert_eq!(priorities(), [Priority::Bulk, Priority::Normal, Priority::Normal]);
+        drop(bulk);
+        assert_eq!(priorities(), [Priority::Normal; 3]);
+    }
+
+    #[test]
     fn listeners_for_one_event_share_an_index_slot() {
         let (tracker, hold) = (CrossShardTracker::default(), TransferId::new(5));
         let milestones = vec![(hold, TransferMilestone::Decision); 8_189];
         let listeners = [
-            tracker.register_listener(&milestones),
-            tracker.register_listener(&milestones[..3]),
-            tracker.register_listener(&milestones),
+            tracker.register_listener(&milestones, Priority::Normal),
+            tracker.register_listener(&milestones[..3], Priority::Normal),
+            tracker.register_listener(&milestones, Priority::Normal),
         ];
         assert_eq!(lock_ignoring_poison(&tracker.waiting).index.len(), 1);
         // Drop the first listener; the middle and last ones still receive the result.

@@ -75,8 +75,10 @@ fn waiter_is_notified_whichever_node_settles_the_payment() {
         debit_account_id: customer_account_id(5),
         ..sample_bank_payment(3, customer_account_id(9), TransferFlags::NONE)
     };
-    let listener =
-        machine.shared_cross_shard_outcomes().register_listener(&[(payment.id, TransferMilestone::Decision)]);
+    let listener = machine.shared_cross_shard_outcomes().register_listener(
+        &[(payment.id, TransferMilestone::Decision)],
+        crate::peer_request::Priority::Normal,
+    );
     apply(&mut machine, 2, steps::kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
     assert_eq!(listener.try_recv(), [], "the payment is still in flight");
     let decision = LegDecision::new(payment.id, CreateTransferStatus::Created, payment.amount);

@@ -4,6 +4,7 @@
 use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::error::ServeError;
 use crate::shard::books::split_command::{self, SplitCommand};
+use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX};
 use crate::shard::customer_records::{self, RecordsCommand};
 use crate::shard::error::CommandRecordsError;
@@ -114,6 +115,12 @@ fn check_cross_shard_step_decodes(command: &PackedCommand) -> Result<(), Command
                 return Err(CommandRecordsError::Malformed);
             }
             (count, TRANSFERS_PER_STEP_MAX)
+        }
+        steps::kind::ACCEPT_RANGES_ON_SOURCE => {
+            let ranges = steps::iter_unaligned_records::<AcceptedRange>(&command.body)
+                .ok_or(CommandRecordsError::Malformed)?;
+            let payments = ranges.map(|range| range.count.max(1)).fold(0, u64::saturating_add);
+            (usize::try_from(payments).unwrap_or(usize::MAX), TRANSFERS_PER_STEP_MAX)
         }
         steps::kind::END_LEG_ON_TARGET => (
             rest.and_then(steps::iter_unaligned_records::<LegEnd>)

@@ -542,7 +542,15 @@ trait GatewayCalls {
 
 impl GatewayCalls for fen_cluster::gateway::Gateway {
     async fn submit_packed(&self, message: wire::PackedBatch) -> Result<wire::PackedResults, Status> {
-        Ok(Ledger::submit(self, Request::new(message)).await?.into_inner())
+        // A quarter of the batches have bulk priority, depending on the lowest byte of their first id.
+        let is_bulk = message.records.first().is_some_and(|byte| byte.is_multiple_of(4));
+        let mut request = Request::new(message);
+        if is_bulk {
+            request
+                .metadata_mut()
+                .insert(fen_api::PRIORITY_KEY, tonic::metadata::MetadataValue::from_static("bulk"));
+        }
+        Ok(Ledger::submit(self, request).await?.into_inner())
     }
     async fn look_up(&self, message: wire::Ids) -> Result<wire::Accounts, Status> {
         Ok(Ledger::lookup_accounts(self, Request::new(message)).await?.into_inner())

@@ -263,7 +263,10 @@ fn random_cross_shard_config(seed: u64) -> CrossShardConfig {
     if rng.chance(750_000) {
         return CrossShardConfig::default();
     }
-    CrossShardConfig { pacing_ms: rng.between(1, CrossShardConfig::PACING_MS_MAX) }
+    CrossShardConfig {
+        pacing_ms: rng.between(1, CrossShardConfig::PACING_MS_MAX),
+        ..CrossShardConfig::default()
+    }
 }
 
 /// In some runs with several shards, takes backups.

@@ -276,7 +276,7 @@ impl SimRun {
         match end {
             FaultToHeal::Partition(links) => self.sim_cluster.network.unblock_routes(&links),
             FaultToHeal::DegradedNetwork => {
-                self.sim_cluster.network.set_conditions(NetworkConditions::HEALTHY)
+                self.sim_cluster.network.set_conditions(NetworkConditions::HEALTHY);
             }
             FaultToHeal::Slow(index) => self.sim_cluster.hosts[index].latency.set_delay_ms_max(0),
             FaultToHeal::SlowDisk(index) => self.sim_cluster.hosts[index].latency.set_disk_delay_ms_max(0),

@@ -280,7 +280,7 @@ impl<'b> PaymentFiles<'b> {
     ) -> Result<FileCheckResult, PaymentFilesError> {
         let (rules, submission) = (&loaded_rules.rules, self.build_submission(loaded_rules, "", message_id)?);
         let mut inspection = look_at(path, rules, &submission, &mut |bytes| {
-            self.report_progress(FileProgressEvent::Read(bytes))
+            self.report_progress(FileProgressEvent::Read(bytes));
         })?;
         if self.business_date()?.is_none() {
             inspection = inspection.for_new_ledger(rules);
@@ -505,7 +505,7 @@ impl<'b> PaymentFiles<'b> {
             let stored = self.store.open_entry(entry)?;
             let (day, _) = now(&stored.rules);
             let mut on_progress = |progress: &BatchProgress| {
-                self.report_progress(FileProgressEvent::Progress(&entry.file, progress))
+                self.report_progress(FileProgressEvent::Progress(&entry.file, progress));
             };
             finished = Some(stored.execute(&self.books, entry, day, &mut on_progress)?);
         }

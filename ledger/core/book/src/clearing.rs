@@ -52,6 +52,7 @@ pub const NO_TRANSFER: TransferId = TransferId::new(LOW_64_BITS_MASK << 64);
 
 /// Returns the clearing account for money in transit from `source` to `target`, or `None` if the shard pair
 /// or ledger is invalid.
+#[inline]
 pub fn clearing_account(source: u32, target: u32, ledger: LedgerCode) -> Option<AccountId> {
     let shards = 1..=SHARD_NUMBER_MAX;
     if ledger.is_zero() || source == target || !shards.contains(&source) || !shards.contains(&target) {
@@ -63,6 +64,7 @@ pub fn clearing_account(source: u32, target: u32, ledger: LedgerCode) -> Option<
 }
 
 /// Returns whether an account is a clearing account.
+#[inline]
 pub fn is_clearing(account: AccountId) -> bool {
     let id = account.get();
     if id >> 64 != LOW_64_BITS_MASK || id & u128::from(CLEARING_ID_MARKER) != u128::from(CLEARING_ID_MARKER) {
@@ -118,6 +120,7 @@ pub(crate) fn debits_clearing_account(transfer: &Transfer) -> bool {
 }
 
 /// Builds the transfer for the payer's shard that reserves a payment until the payee's shard decides.
+#[inline]
 pub fn sent(request: &Transfer, clearing: AccountId) -> Transfer {
     Transfer {
         credit_account_id: clearing,
@@ -129,6 +132,7 @@ pub fn sent(request: &Transfer, clearing: AccountId) -> Transfer {
 }
 
 /// Builds the transfer for the payee's shard that receives a payment.
+#[inline]
 pub fn arriving(request: &Transfer, clearing: AccountId) -> Transfer {
     Transfer {
         debit_account_id: clearing,
@@ -141,6 +145,7 @@ pub fn arriving(request: &Transfer, clearing: AccountId) -> Transfer {
 
 /// Builds the decision for the payer's shard: the amount that the payee received, or the reason why the
 /// payee's shard rejected the payment.
+#[inline]
 pub fn decided(reservation: &Transfer, amount: Result<Amount, CreateTransferStatus>) -> Transfer {
     let decision = match amount {
         Ok(_) => TransferFlags::POST_PENDING_TRANSFER,

@@ -3,7 +3,7 @@
 //! into indexes that the checkpoint stores as well.
 //!
 //! ```text
-//! freeze -> checkpoint is durable -> Book::attach_checkpoint -> Book::retire_step, until false -> freeze
+//! freeze -> checkpoint is durable -> Book::attach_checkpoint -> Book::run_retirement_step, until false -> freeze
 //! ```
 //!
 //! A retired record is read from the checkpoint whenever a command or query needs it, and a write brings it back

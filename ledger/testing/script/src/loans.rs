@@ -63,7 +63,7 @@ impl ScriptRunner<'_> {
             "entries" => self.show_loan_event_entries(args)?,
             "control" => self.show_control_accounts(args)?,
             event if LOAN_OPS.contains(&event.replace('-', "_").as_str()) => {
-                self.send_loan_event(event, args)?
+                self.send_loan_event(event, args)?;
             }
             _ => return Ok(false),
         }

@@ -28,9 +28,17 @@ pub(super) struct ScaleArgs {
     /// With `scale`: the p99 latency limit of a capped run [default: 2000].
     #[arg(long, value_name = "MS")]
     p99_ms: Option<u64>,
-    /// With `scale`: the nodes' pacing of cross-shard transfers, which trades latency for CPU time [default: 2].
-    #[arg(long, value_name = "MS")]
-    pacing_ms: Option<u64>,
+    /// With `scale`: the priority of cross-shard transfers, which trades latency for CPU time [default: bulk].
+    #[arg(long, value_enum)]
+    priority: Option<PriorityName>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+enum PriorityName {
+    /// Transfers wait up to a second for others, as batch jobs can.
+    Bulk,
+    /// Transfers wait a few milliseconds, as online payments do.
+    Normal,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
@@ -117,7 +125,7 @@ fn build_scale_plan(arguments: &Arguments) -> ScalePlan {
         duration: arguments.duration.map_or(defaults.duration, Duration::from_secs),
         quota_percent: options.quota.unwrap_or(defaults.quota_percent),
         p99_max: options.p99_ms.map_or(defaults.p99_max, Duration::from_millis),
-        pacing_ms: options.pacing_ms.unwrap_or(defaults.pacing_ms),
+        is_bulk: options.priority.map_or(defaults.is_bulk, |priority| priority == PriorityName::Bulk),
         seed: arguments.seed,
         data: arguments.data.clone(),
         ..defaults

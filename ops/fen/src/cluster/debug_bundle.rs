@@ -145,7 +145,7 @@ async fn collect_node_diagnostics(
             );
         }
         Err(error) => {
-            contents.add_file_or_note_error(path("{log.jsonl,config.json,metrics.txt}"), Err(error))
+            contents.add_file_or_note_error(path("{log.jsonl,config.json,metrics.txt}"), Err(error));
         }
     }
     if let Some(seconds) = profile_seconds {

@@ -110,10 +110,13 @@ impl<'a> LostShardStepCollector<'a> {
 
     fn add_steps_from_outcomes(&mut self, books: &ShardLedger, command: &PackedCommand, time: u64) {
         let open = |id: TransferId| books.cross_shard_transfers().get(id);
-        if command.kind == kind::DECIDE_ON_SOURCE {
-            for decision in
-                decode_unaligned_records::<LegDecision>(&command.body).into_iter().filter(is_accepted)
-            {
+        if [kind::DECIDE_ON_SOURCE, kind::ACCEPT_RANGES_ON_SOURCE].contains(&command.kind) {
+            let decisions = if command.kind == kind::DECIDE_ON_SOURCE {
+                decode_unaligned_records(&command.body)
+            } else {
+                books.cross_shard_transfers().expand_ranges(&decode_unaligned_records(&command.body))
+            };
+            for decision in decisions.into_iter().filter(is_accepted) {
                 if let Some(open) = open(decision.id).filter(|open| open.stage() == CrossShardStage::Out) {
                     self.add_next_step(books, open, Some(decision.amount), time);
                 }

@@ -434,7 +434,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 self.record_purpose(text);
             }
             ElementTag::Code if self.owner == ElementTag::LocalInstrument => {
-                self.set_instant_payment(text == "INST")
+                self.set_instant_payment(text == "INST");
             }
             ElementTag::Proprietary if self.owner == ElementTag::LocalInstrument => {
                 self.set_instant_payment(false);

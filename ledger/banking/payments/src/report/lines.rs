@@ -48,7 +48,7 @@ pub fn write_item_outcomes(
                 match format {
                     OutcomeReportFormat::Csv => write_csv_row(out, position + 1, &block, &item, &outcome)?,
                     OutcomeReportFormat::Ndjson => {
-                        write_ndjson_line(out, position + 1, &block, &item, &outcome)?
+                        write_ndjson_line(out, position + 1, &block, &item, &outcome)?;
                     }
                 }
             }

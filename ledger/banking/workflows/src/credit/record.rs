@@ -199,7 +199,7 @@ impl DecisionRecorder<'_> {
         decider: &Decider,
         product: Option<ProductId>,
     ) -> Result<RecordedDecision, CommandError> {
-        let entry = self.to_ledger_decision((case, id), decision, decider);
+        let entry = self.build_ledger_decision((case, id), decision, decider);
         let loan = product.and_then(|product| disbursement_command((case, id), decision, product));
         let Some(order) = loan else {
             let account_id = AccountId::new(case.account.unwrap_or(entry.id));
@@ -233,7 +233,7 @@ impl DecisionRecorder<'_> {
     }
 
     /// Converts a decision to its form in the ledger's log.
-    fn to_ledger_decision(
+    fn build_ledger_decision(
         &self,
         (case, id): (&CreditApplication, &str),
         decision: &Decision,

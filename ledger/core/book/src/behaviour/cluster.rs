@@ -85,6 +85,10 @@ rules! {
     indexes_ascending_ids_as_ranges since SIXTH;
     /// A shard's log entries omit the bytes that all records of a command share.
     compresses_log_entries since SIXTH;
+    /// One log record can accept a range of cross-shard payments, which it names by their timestamps.
+    accepts_payment_ranges since SIXTH;
+    /// A node passes a request's bulk priority on to the shard's leader.
+    forwards_bulk_priority since SIXTH;
     /// Checkpoints store the pages of accounts and loans packed by column, which earlier releases cannot read.
     packs_checkpoint_pages_by_column since SIXTH;
 

@@ -122,7 +122,7 @@ impl<'a> AccountEntryIter<'a> {
         loop {
             match &mut self.route {
                 SegmentSearchStrategy::Start => {
-                    self.route = SegmentSearchStrategy::Chain(self.context.segment_chain_start())
+                    self.route = SegmentSearchStrategy::Chain(self.context.segment_chain_start());
                 }
                 SegmentSearchStrategy::Chain(segment) => {
                     let from = segment.take();

@@ -68,7 +68,7 @@ impl Journal {
                     Some(sums) => sums.iter().for_each(&mut each),
                     None => match self.segment_in_snapshot(&view, segment) {
                         Ok(open) => {
-                            read_code_turnovers(&open, &(next..segment_end.min(end)), &mut each, &mut errors)
+                            read_code_turnovers(&open, &(next..segment_end.min(end)), &mut each, &mut errors);
                         }
                         Err(error) => errors.push(error),
                     },

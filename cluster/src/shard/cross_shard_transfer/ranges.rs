@@ -1,0 +1,116 @@
+//! One decision for a range of payments.
+//!
+//! The payments of a batch are reserved at consecutive timestamps, and their targets usually accept all of them in
+//! full. The source then logs one [`AcceptedRange`] instead of a [`LegDecision`] for each.
+//!
+//! **Invariant.** A range is only a shorter encoding of those decisions. Every timestamp in it names one payment
+//! that its target has accepted, so it never covers a payment implicitly, and repeating it has no effect.
+//! Timestamps identify payments only in the source's own log, so a range is never sent to another node's proposer.
+
+use super::steps::LegDecision;
+use super::table::CrossShardTransfer;
+use fen_book::{CreateTransferStatus as Status, Timestamp};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
+
+/// The response to a command with ranges. It is not empty, because that is the response to a skipped command.
+pub(crate) const RANGES_ACCEPTED_RESPONSE: &[u8] = &[0];
+
+/// Payments with consecutive reservation timestamps that were all accepted in full.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
+#[repr(C)]
+pub struct AcceptedRange {
+    /// The timestamp of the first payment's reservation.
+    pub first: Timestamp,
+    /// The number of payments.
+    pub count: u64,
+}
+
+const _: () = assert!(size_of::<AcceptedRange>() == 16);
+
+impl AcceptedRange {
+    /// Returns the timestamp after the last payment's.
+    pub fn end(&self) -> Timestamp {
+        Timestamp::new(self.first.get().saturating_add(self.count))
+    }
+}
+
+/// Returns the timestamp by which a range can name this decision, or `None` if it needs its own record.
+#[inline]
+pub(crate) fn timestamp_if_accepted(open: &CrossShardTransfer, decision: &LegDecision) -> Option<Timestamp> {
+    let in_full = LegDecision::new(open.transfer.id, Status::Created, open.transfer.amount);
+    (open.has_one_record() && *decision == in_full).then_some(open.transfer.timestamp)
+}
+
+/// Returns the fewest ranges that contain exactly these timestamps.
+pub(crate) fn merge_into_ranges(mut timestamps: Vec<Timestamp>) -> Vec<AcceptedRange> {
+    timestamps.sort_unstable();
+    timestamps.dedup();
+    let runs = timestamps.chunk_by(|one, next| one.get() + 1 == next.get());
+    runs.map(|run| AcceptedRange { first: run[0], count: run.len() as u64 }).collect()
+}
+
+/// The rows of undecided payments, by the timestamps of their reservations. It may also list rows that have since
+/// been freed or reused.
+#[derive(Default)]
+pub(super) struct RowsByTimestamp {
+    entries: Vec<(Timestamp, u32)>,
+    /// Whether an entry was added out of order, as happens when a checkpoint is restored.
+    needs_sorting: bool,
+}
+
+impl RowsByTimestamp {
+    pub(super) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    #[inline]
+    pub(super) fn push(&mut self, timestamp: Timestamp, row: u32) {
+        self.needs_sorting |= self.entries.last().is_some_and(|(last, _)| *last > timestamp);
+        self.entries.push((timestamp, row));
+    }
+
+    pub(super) fn retain(&mut self, keep: impl Fn(Timestamp, u32) -> bool) {
+        self.entries.retain(|(timestamp, row)| keep(*timestamp, *row));
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.entries.clear();
+    }
+
+    /// Restores the order. [`Self::for_each_within`] gives the same result without it, but more slowly.
+    pub(super) fn sort(&mut self) {
+        if std::mem::take(&mut self.needs_sorting) {
+            self.entries.sort_unstable();
+        }
+    }
+
+    /// Calls `visit` for the entries within each range, oldest first.
+    pub(super) fn for_each_within(&self, ranges: &[AcceptedRange], mut visit: impl FnMut(Timestamp, u32)) {
+        let mut entries = std::borrow::Cow::Borrowed(&self.entries[..]);
+        if self.needs_sorting {
+            entries.to_mut().sort_unstable();
+        }
+        for range in ranges {
+            let first = entries.partition_point(|(timestamp, _)| *timestamp < range.first);
+            let within = entries[first..].iter().take_while(|(timestamp, _)| *timestamp < range.end());
+            within.for_each(|(timestamp, row)| visit(*timestamp, *row));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use std::collections::BTreeSet;
+
+    proptest! {
+        #[test]
+        fn ranges_contain_exactly_the_timestamps(times in prop::collection::vec(1_u64..60, 0..80)) {
+            let ranges = merge_into_ranges(times.iter().copied().map(Timestamp::new).collect());
+            let contained: Vec<u64> = ranges.iter().flat_map(|range| range.first.get()..range.end().get()).collect();
+            prop_assert_eq!(contained, Vec::from_iter(BTreeSet::from_iter(times)));
+            prop_assert!(ranges.windows(2).all(|pair| pair[0].end() < pair[1].first));
+        }
+    }
+}
