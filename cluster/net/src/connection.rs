@@ -2,13 +2,22 @@
 
 use crate::NetError;
 use crate::frame::{CoalescingFrameWriter, Frame, HEADER_BYTES, StreamKind};
-use tokio::io::AsyncWrite;
+use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadHalf, WriteHalf};
 use tokio::sync::mpsc::Receiver;
 
 /// Maximum number of frames queued for writing before senders get backpressure.
 pub(crate) const QUEUE_FRAMES_MAX: usize = 64;
 /// Time limit for an unauthenticated peer to complete the handshake.
 pub(crate) const HANDSHAKE_TIMEOUT_SECONDS: u64 = 5;
+
+/// The size of a connection's read buffer. A frame that fits takes one system call instead of three.
+const READ_BUFFER_BYTES: usize = 16 << 10;
+
+/// Splits a connection into a buffered read half and a write half.
+pub(crate) fn split_buffered<S: AsyncRead + AsyncWrite>(stream: S) -> (BufReader<ReadHalf<S>>, WriteHalf<S>) {
+    let (reader, writer) = tokio::io::split(stream);
+    (BufReader::with_capacity(READ_BUFFER_BYTES, reader), writer)
+}
 
 /// Writes queued frames until the queue is closed. All frames that are already queued are sent in one flush.
 pub(crate) async fn write_queued_frames<W: AsyncWrite + Unpin>(

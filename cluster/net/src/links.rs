@@ -5,7 +5,7 @@
 //! decides what to do. While a peer is unreachable, calls to it fail immediately, except for one connection
 //! attempt per backoff interval.
 
-use crate::connection::{HANDSHAKE_TIMEOUT_SECONDS, QUEUE_FRAMES_MAX, write_queued_frames};
+use crate::connection::{HANDSHAKE_TIMEOUT_SECONDS, QUEUE_FRAMES_MAX, split_buffered, write_queued_frames};
 use crate::frame::{self, Frame, FrameBody, FrameKind, StreamKind};
 use crate::hello::{self, Hello};
 use crate::transport::{BoxedStream, TcpTransport, Transport};
@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use thiserror::Error;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 /// Maximum number of responses buffered for one call. A peer that sends more than was requested is
@@ -26,7 +26,34 @@ const BUFFERED_RESPONSES_MAX: usize = 1_024;
 const BACKOFF_INITIAL: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
-type PendingCalls = Arc<Mutex<HashMap<u64, mpsc::Sender<Frame>>>>;
+type PendingCalls = Arc<Mutex<HashMap<u64, ResponseSender>>>;
+
+/// Where the responses to a call go. A single response needs no queue, which is costly to allocate.
+enum ResponseSender {
+    Single(oneshot::Sender<Frame>),
+    Stream(mpsc::Sender<Frame>),
+}
+
+/// Removes a call from the pending calls when it is dropped.
+struct PendingCallGuard<'a> {
+    pending_calls: &'a PendingCalls,
+    id: u64,
+}
+
+impl Drop for PendingCallGuard<'_> {
+    fn drop(&mut self) {
+        self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.id);
+    }
+}
+
+/// Converts a frame that reports a failure into an error.
+fn reject_failure_frame(frame: Frame) -> Result<Frame, NetError> {
+    if frame.kind == FrameKind::FAILED {
+        let reason = frame.body.into_bytes();
+        return Err(NetError::Rejected(String::from_utf8_lossy(&reason).into_owned()));
+    }
+    Ok(frame)
+}
 
 #[derive(Debug, Error)]
 #[error("the peer sent more responses than requested")]
@@ -146,10 +173,16 @@ impl Link {
 
     /// Starts an exchange of frames under a new id.
     pub fn open(&self) -> LinkCall {
-        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let (sender, responses) = mpsc::channel(BUFFERED_RESPONSES_MAX);
-        self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).insert(id, sender);
+        let id = self.register_call(ResponseSender::Stream(sender));
         LinkCall { link: self.clone(), id, responses, sends_end_on_drop: false }
+    }
+
+    /// Adds a call to the pending calls and returns its new id.
+    fn register_call(&self, sender: ResponseSender) -> u64 {
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).insert(id, sender);
+        id
     }
 
     /// Sends one request and waits for one response.
@@ -160,10 +193,12 @@ impl Link {
         body: FrameBody,
         timeout: Duration,
     ) -> Result<Bytes, NetError> {
-        let mut call = self.open();
+        let (sender, response) = oneshot::channel();
+        let id = self.register_call(ResponseSender::Single(sender));
+        let _guard = PendingCallGuard { pending_calls: &self.pending_calls, id };
         let exchange = async {
-            call.send(kind, group, body).await?;
-            call.next().await
+            self.queue.send(Frame { kind, group, id, body }).await.map_err(|_| self.disconnected_error())?;
+            reject_failure_frame(response.await.map_err(|_| self.disconnected_error())?)
         };
         let timeout_error =
             NetError::Timeout { milliseconds: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX) };
@@ -193,12 +228,7 @@ impl LinkCall {
 
     /// Receives the next response.
     pub async fn next(&mut self) -> Result<Frame, NetError> {
-        let frame = self.responses.recv().await.ok_or_else(|| self.link.disconnected_error())?;
-        if frame.kind == FrameKind::FAILED {
-            let reason = frame.body.into_bytes();
-            return Err(NetError::Rejected(String::from_utf8_lossy(&reason).into_owned()));
-        }
-        Ok(frame)
+        reject_failure_frame(self.responses.recv().await.ok_or_else(|| self.link.disconnected_error())?)
     }
 
     /// Arranges to notify the peer on drop that no more responses are needed. Use it for exchanges for which
@@ -343,7 +373,7 @@ impl Dialler {
         first: Frame,
         frames: &mut mpsc::Receiver<Frame>,
     ) -> String {
-        let (mut read_half, write_half) = tokio::io::split(pipe);
+        let (mut read_half, write_half) = split_buffered(pipe);
         let (queue, mut queued) = mpsc::channel(QUEUE_FRAMES_MAX);
         let feed = async {
             let mut next = Some(first);
@@ -380,9 +410,13 @@ impl Dialler {
     }
 
     fn deliver_response(&self, frame: Frame) -> Result<(), TooManyResponses> {
-        let sender =
-            self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).get(&frame.id).cloned();
-        let Some(sender) = sender else { return Ok(()) };
+        let mut pending_calls = self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(ResponseSender::Stream(sender)) = pending_calls.get(&frame.id) else {
+            if let Some(ResponseSender::Single(sender)) = pending_calls.remove(&frame.id) {
+                drop(sender.send(frame));
+            }
+            return Ok(());
+        };
         match sender.try_send(frame) {
             // A closed channel means that the caller timed out.
             Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => Ok(()),

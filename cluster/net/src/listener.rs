@@ -1,6 +1,6 @@
 //! The server side: accepts connections, identifies the peers, and dispatches their frames in order.
 
-use crate::connection::{HANDSHAKE_TIMEOUT_SECONDS, QUEUE_FRAMES_MAX, write_queued_frames};
+use crate::connection::{HANDSHAKE_TIMEOUT_SECONDS, QUEUE_FRAMES_MAX, split_buffered, write_queued_frames};
 use crate::frame::{self, Frame, FrameBody, FrameKind, StreamKind};
 use crate::hello::{self, Hello};
 use crate::log_limiter::LogRateLimiter;
@@ -211,7 +211,7 @@ async fn exchange_frames(
     mut queued: mpsc::Receiver<Frame>,
     session: &mut dyn Session,
 ) -> Result<(), NetError> {
-    let (mut reader, writer) = tokio::io::split(connection);
+    let (mut reader, writer) = split_buffered(connection);
     let read = async {
         while let Some(frame) = frame::read(&mut reader, stream_kind).await? {
             session.receive(frame).await;

@@ -28,6 +28,7 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest, Priority};
 use crate::shard::caller::Caller;
+use crate::shard::cross_shard_transfer::submit::BULK_LATENCY_EXPECTED;
 use crate::shard::proposer::Proposer;
 use crate::shard::skipped::FailureRegistry;
 use crate::traces;
@@ -442,6 +443,9 @@ impl ShardRouter {
             return self.send_to_node(target, group, request).await;
         };
         let later_leader = async {
+            if matches!(request, PeerRequest::CrossShard(_, Priority::Bulk)) {
+                tokio::time::sleep(BULK_LATENCY_EXPECTED).await;
+            }
             loop {
                 tokio::time::sleep(LEADER_POLL_INTERVAL).await;
                 let status = proposer.group().status();

@@ -29,7 +29,7 @@ pub(crate) use time::ClockSlew;
 
 use crate::shard::cross_shard_transfer::ranges::RANGES_ACCEPTED_RESPONSE;
 use crate::shard::cross_shard_transfer::steps;
-use crate::shard::cross_shard_transfer::table::{CrossShardTable, CrossShardTransfer};
+use crate::shard::cross_shard_transfer::table::{CrossShardTable, CrossShardTransfer, OpenTransfers};
 use crate::shard::cross_shard_transfer::tracker::TransferMilestone;
 use crate::shard::customer_records::{self, CustomerRecords};
 use crate::shard::id_entries;
@@ -98,6 +98,13 @@ fn invalid_entry_error(reason: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("invalid log entry: {reason}"))
 }
 
+/// See [`ShardLedger::owns_payer`].
+#[inline]
+fn serves_payer(slot_ownership: Option<&SlotOwnership>, shard: u32, payer: AccountId) -> bool {
+    slot_ownership
+        .is_none_or(|slot_ownership| slot_ownership.shard == shard && slot_ownership.accepts_writes(payer))
+}
+
 impl ShardLedger {
     /// Creates the ledger of the shard with this number.
     pub fn new(
@@ -124,6 +131,7 @@ impl ShardLedger {
             proposed_time,
             settled,
         };
+        ledger.cross_shard_transfers.compact();
         ledger.apply_slot_ownership();
         ledger
     }
@@ -205,8 +213,8 @@ impl ShardLedger {
     }
 
     /// Returns the in-flight transfers to other shards.
-    pub fn cross_shard_transfers(&self) -> &CrossShardTable {
-        &self.cross_shard_transfers
+    pub fn cross_shard_transfers(&self) -> OpenTransfers<'_> {
+        OpenTransfers::new(&self.cross_shard_transfers, self.shard.book())
     }
 
     /// Returns the slots that this shard serves, if its ledger also holds customers that it does not serve.
@@ -243,26 +251,25 @@ impl ShardLedger {
     /// shard, oldest first, with their sequence numbers.
     pub fn due_transfers_after(&self, sequence: u64, count_max: usize) -> Vec<(u64, CrossShardTransfer)> {
         let mut all = Vec::with_capacity(self.cross_shard_transfers.due_len().min(count_max));
-        let due =
-            self.cross_shard_transfers.due_after(sequence).filter(|(_, transfer)| self.owns_payer(transfer));
-        all.extend(due.take(count_max).map(|(sequence, transfer)| (sequence, *transfer)));
+        let due = self
+            .cross_shard_transfers()
+            .due_after(sequence)
+            .filter(|(_, transfer)| self.owns_payer(transfer.transfer.debit_account_id));
+        all.extend(due.take(count_max));
         all
     }
 
     /// Returns whether this shard serves a cross-shard transfer's payer and will continue to.
     #[inline]
-    fn owns_payer(&self, transfer: &CrossShardTransfer) -> bool {
-        let payer = transfer.transfer.debit_account_id;
-        self.slot_ownership.as_ref().is_none_or(|slot_ownership| {
-            slot_ownership.shard == self.number && slot_ownership.accepts_writes(payer)
-        })
+    fn owns_payer(&self, payer: AccountId) -> bool {
+        serves_payer(self.slot_ownership.as_ref(), self.number, payer)
     }
 
     /// Returns a digest of the entire state. Replicas that have applied the same log have the same digest.
     pub fn state_digest(&self) -> [u8; 32] {
         let mut hasher = Sha256::new();
         hasher.update(self.shard.digest());
-        for transfer in self.cross_shard_transfers.iter() {
+        for transfer in self.cross_shard_transfers().by_id() {
             hasher.update(transfer.as_bytes());
         }
         hasher.update(self.customer_records.encode());
@@ -357,10 +364,7 @@ impl ShardLedger {
             )?,
             steps::kind::ACCEPT_RANGES_ON_SOURCE => {
                 let ranges = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
-                self.apply_leg_decisions(
-                    proposed_time_ns,
-                    &self.cross_shard_transfers.expand_ranges(ranges),
-                )?;
+                self.accept_ranges(proposed_time_ns, ranges)?;
                 Bytes::from_static(RANGES_ACCEPTED_RESPONSE)
             }
             steps::kind::END_LEG_ON_TARGET => {

@@ -53,7 +53,8 @@ pub(super) fn encode_cluster_table_pages(
         let grants = serde_json::to_vec(books.grants()).map_err(io::Error::other)?;
         pages.extend(paged(GRANTS_TABLE, slot_ownership::split_into_pages(&grants)));
     }
-    let initiators = books.cross_shard_transfers().initiators().all();
+    let open_transfers = books.cross_shard_transfers();
+    let initiators = open_transfers.initiators().all();
     if !initiators.is_empty() {
         let initiators = serde_json::to_vec(initiators).map_err(io::Error::other)?;
         pages.extend(paged(INITIATORS_TABLE, slot_ownership::split_into_pages(&initiators)));
@@ -107,6 +108,9 @@ pub(crate) fn restore_ledger(
     let grants = grants.decode("the grants table").map_err(io::Error::other)?;
     let initiators = initiators.decode("the payment initiator table").map_err(io::Error::other)?;
     cross_shard_table.restore_initiators(initiators.unwrap_or_default());
+    if !table::OpenTransfers::new(&cross_shard_table, shard.book()).has_all_reservations() {
+        return Err(io::Error::other(CheckpointTableError::CrossShardTransfers));
+    }
     let behaviour = shard.book().behaviour().get();
     Ok(ShardLedger::new(number, shard, cross_shard_table, slot_ownership)
         .with_customer_records(record_pages.decode().map_err(io::Error::other)?)

@@ -258,7 +258,7 @@ impl ShardMachine {
         // On a standby, the followed log's entries drive expiry.
         let next = self.books.next_expiry().filter(|_| self.followed.is_none());
         self.proposer_hints.publish(next, self.shard().book().behaviour().compresses_log_entries());
-        self.tracker.publish_table_state(self.books.cross_shard_transfers());
+        self.tracker.publish_table_state(&self.books.cross_shard_transfers());
     }
 
     fn apply_command(&mut self, timestamp: u64, command: &PackedCommand) -> io::Result<Bytes> {

@@ -29,6 +29,8 @@ use tokio::time::Instant;
 
 /// A request with fewer transfers is small: its fixed cost is a significant part of its total cost.
 const SMALL_REQUEST_TRANSFERS: usize = 256;
+/// The initial capacity of a bulk stream's queue.
+const BULK_QUEUE_CAPACITY: usize = 64;
 /// Responses may wait one millisecond longer for every this many transfers in their round.
 const TRANSFERS_PER_MS: usize = 128;
 /// The number of requests beyond which a round's pause stops growing.
@@ -132,7 +134,8 @@ impl CrossShardStreams {
     }
 
     pub(super) fn push(&mut self, key: StreamKey, transfer: CrossShardTransfer) {
-        self.waiting.entry(key).or_default().push_back(transfer);
+        let capacity = if self.priority == Priority::Bulk { BULK_QUEUE_CAPACITY } else { 0 };
+        self.waiting.entry(key).or_insert_with(|| VecDeque::with_capacity(capacity)).push_back(transfer);
     }
 
     pub(super) fn clear_waiting(&mut self) {

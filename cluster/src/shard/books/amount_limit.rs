@@ -50,7 +50,7 @@ impl ShardLedger {
 
     /// Returns the amount of the transfer that already has this one's id.
     fn amount_of_existing_transfer(&self, requested: &Transfer) -> io::Result<Option<Amount>> {
-        if let Some(open) = self.cross_shard_transfers.get(requested.id) {
+        if let Some(open) = self.cross_shard_transfers().get(requested.id) {
             return Ok(Some(open.transfer.amount));
         }
         Ok(self.find_transfer_record(requested.id)?.map(|record| record.amount))

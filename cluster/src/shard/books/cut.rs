@@ -37,11 +37,11 @@ impl ShardLedger {
         }
         let requested: BTreeSet<AccountId> =
             request.accounts.iter().map(|id| AccountId::new(wide(Some(*id)))).collect();
-        let is_read = |open: &&CrossShardTransfer| {
+        let is_read = |open: &CrossShardTransfer| {
             content != CutContent::Accounts || requested.contains(&open.transfer.debit_account_id)
         };
-        let in_flight = self.cross_shard_transfers.due_after(0).map(|(_, open)| open).filter(is_read);
-        let in_flight: Vec<InFlightTransfer> = in_flight.map(|open| self.with_payer_amounts(open)).collect();
+        let in_flight = self.cross_shard_transfers().due_after(0).map(|(_, open)| open).filter(is_read);
+        let in_flight: Vec<InFlightTransfer> = in_flight.map(|open| self.with_payer_amounts(&open)).collect();
         let payers: BTreeSet<u128> = in_flight.iter().map(|transfer| wide(transfer.payer)).collect();
         let mut listed = Vec::new();
         let is_summed = |account: &Account| {

@@ -384,7 +384,7 @@ impl ShardLedger {
         match number {
             kind::RESERVE_ON_SOURCE | book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES => {
                 for event in steps::borrow_aligned_records::<Transfer>(body).map_err(invalid_entry_error)? {
-                    if self.cross_shard_transfers.get(event.id).is_none()
+                    if self.cross_shard_transfers().get(event.id).is_none()
                         && self.find_transfer_record(event.id)?.is_none()
                     {
                         return Ok(false);

@@ -1,20 +1,43 @@
 //! The source shard's last steps of a cross-shard transfer: it posts or voids the reserved amount according to
 //! the target shard's decision, and removes completed transfers. See `cross_shard_transfer.rs`.
 
-use super::{ShardLedger, invalid_entry_error};
+use super::{ShardLedger, invalid_entry_error, serves_payer};
+use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision};
-use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
+use crate::shard::cross_shard_transfer::table::CrossShardStage;
 use crate::shard::cross_shard_transfer::tracker::TransferMilestone;
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_book::clearing::{self, Step, step_id};
-use fen_book::{Amount, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
+use fen_book::{Amount, CreateTransferStatus as Status, Timestamp, Transfer, TransferFlags, TransferId};
 use std::io;
 
-/// Number of payments prefetched before they are decided. Large enough for the memory accesses to overlap.
-const PREFETCHED_PAYMENTS_COUNT: usize = 32;
-
 impl ShardLedger {
+    /// Source shard: posts the payments in these ranges in full.
+    pub(super) fn accept_ranges(&mut self, proposal: u64, ranges: &[AcceptedRange]) -> io::Result<()> {
+        let mut decisions = SingleRecordDecisions::with_capacity(
+            self.cross_shard_transfers.len().min(steps::TRANSFERS_PER_STEP_MAX),
+        );
+        let (pendings, slot_ownership) = (self.shard.book().pendings(), self.slot_ownership.as_ref());
+        for range in ranges {
+            self.cross_shard_transfers.remove_payments(*range, |row| {
+                let reserved = &pendings.get(row.id).expect("an undecided payment is reserved").transfer;
+                let is_served = serves_payer(slot_ownership, self.number, reserved.debit_account_id);
+                if is_served {
+                    decisions.add(
+                        decisions.events.len(),
+                        row.initiator,
+                        clearing::decided(reserved, Ok(reserved.amount)),
+                    );
+                }
+                is_served
+            });
+        }
+        let created = PackedResult { timestamp: Timestamp::ZERO, status: Status::Created.number() };
+        let mut results = vec![(created, EventDisposition::Final); decisions.events.len()];
+        self.settle_single_record_payments(proposal, &decisions, &mut results)
+    }
+
     /// Source shard: posts or voids the reserved amounts according to the target's decisions.
     pub(super) fn apply_leg_decisions(
         &mut self,
@@ -24,13 +47,11 @@ impl ShardLedger {
         let mut settles = Vec::new();
         let mut decisions = SingleRecordDecisions::with_capacity(target_decisions.len());
         let mut results = Vec::with_capacity(target_decisions.len());
-        for (index, decision) in target_decisions.iter().enumerate() {
-            if index.is_multiple_of(PREFETCHED_PAYMENTS_COUNT) {
-                let next = target_decisions[index..].iter().take(PREFETCHED_PAYMENTS_COUNT);
-                self.cross_shard_transfers.prefetch(&next.map(|decision| decision.id));
-            }
-            let open = self.cross_shard_transfers.get(decision.id);
-            let open = open.filter(|open| open.stage() == CrossShardStage::Out && self.owns_payer(open));
+        for decision in target_decisions {
+            let open = self.cross_shard_transfers().get(decision.id);
+            let open = open.filter(|open| {
+                open.stage() == CrossShardStage::Out && self.owns_payer(open.transfer.debit_account_id)
+            });
             let Some(open) = open else {
                 results.push((
                     PackedResult { timestamp: self.shard.book().clock(), status: 0 },
@@ -49,7 +70,8 @@ impl ShardLedger {
                     open.initiator_index(),
                     clearing::decided(&open.transfer, amount),
                 );
-                self.cross_shard_transfers.remove(decision.id);
+                self.cross_shard_transfers
+                    .remove_payments(AcceptedRange { first: open.transfer.timestamp, count: 1 }, |_| true);
             } else {
                 self.apply_decision_to_reservation(decision, status, open.is_reservation(), &mut settles)?;
                 self.settled.push((TransferMilestone::Decision, decision.id, result));
@@ -147,7 +169,7 @@ impl ShardLedger {
     /// Source shard: removes transfers that are complete.
     pub(super) fn remove_completed_transfers(&mut self, ids: &[TransferId]) -> Bytes {
         for id in ids {
-            let stage = self.cross_shard_transfers.get(*id).map(CrossShardTransfer::stage);
+            let stage = self.cross_shard_transfers().get(*id).map(|open| open.stage());
             if matches!(stage, Some(CrossShardStage::Posting | CrossShardStage::Voiding)) {
                 self.cross_shard_transfers.remove(*id);
                 let result = PackedResult { timestamp: self.shard.book().clock(), status: 0 };

@@ -218,7 +218,7 @@ impl ShardLedger {
         }
         let clearing = self.remote_payee_clearing_account(event)?;
         let end = Transfer { credit_account_id: clearing.unwrap_or(event.credit_account_id), ..*event };
-        let is_open = self.cross_shard_transfers.get(event.pending_id).is_some();
+        let is_open = self.cross_shard_transfers().get(event.pending_id).is_some();
         Ok((if is_open { SourceStep::End } else { SourceStep::Plain }, Some(end)))
     }
 
@@ -231,7 +231,7 @@ impl ShardLedger {
             return None;
         }
         let open = self
-            .cross_shard_transfers
+            .cross_shard_transfers()
             .get(end.pending_id)
             .filter(|open| open.stage() == CrossShardStage::Reserved)?;
         let closes = |flag| open.transfer.flags.contains(flag);
@@ -297,7 +297,7 @@ impl ShardLedger {
 
     /// Returns whether a transfer is waiting for its target shard's decision.
     fn is_awaiting_decision(&self, id: TransferId) -> bool {
-        self.cross_shard_transfers.get(id).is_some_and(|open| open.stage() == CrossShardStage::Out)
+        self.cross_shard_transfers().get(id).is_some_and(|open| open.stage() == CrossShardStage::Out)
     }
 
     /// Returns whether a transfer exists and did not cross shards.
@@ -324,7 +324,7 @@ impl ShardLedger {
             return Ok(None);
         }
         if self
-            .cross_shard_transfers
+            .cross_shard_transfers()
             .get(end.pending_id)
             .is_some_and(|open| open.transfer.credit_account_id != payee)
         {
@@ -351,8 +351,9 @@ impl ShardLedger {
             let reservation = reservation.and_then(|id| self.shard.book().pendings().get(id));
             let amount = reservation.map_or(requested.amount, |pending| pending.transfer.amount);
             let requested = Transfer { amount, timestamp: outcome.timestamp, ..requested };
-            self.cross_shard_transfers
-                .insert(CrossShardTransfer::new_single_record(requested, target, caller));
+            let payment = CrossShardTransfer::new_single_record(requested, target, caller);
+            self.cross_shard_transfers.insert(payment);
+            debug_assert_eq!(self.cross_shard_transfers().get(requested.id), Some(payment));
             return Ok((outcome, EventDisposition::InFlight));
         }
         if outcome.status == Status::Exists || outcome.status.means_id_is_used() {
@@ -369,7 +370,7 @@ impl ShardLedger {
         requested: &Transfer,
         outcome: Outcome<Status>,
     ) -> io::Result<(Outcome<Status>, EventDisposition)> {
-        if let Some(open) = self.cross_shard_transfers.get(requested.id) {
+        if let Some(open) = self.cross_shard_transfers().get(requested.id) {
             let existing = steps::without_ledger_initiated_flag(&open.transfer);
             let existing =
                 Transfer { flags: existing.flags.without(TransferFlags::TO_OTHER_SHARD), ..existing };
@@ -423,7 +424,7 @@ impl ShardLedger {
         if outcome.status != Status::Exists {
             return Ok((outcome, EventDisposition::Final));
         }
-        Ok(match self.cross_shard_transfers.get(requested.id) {
+        Ok(match self.cross_shard_transfers().get(requested.id) {
             None => (outcome, EventDisposition::Known),
             Some(open) => match fen_book::first_difference(requested, &open.transfer) {
                 Some(status) => (Outcome { status, ..outcome }, EventDisposition::Final),
@@ -484,7 +485,7 @@ impl ShardLedger {
         command_kind: u16,
         body: &[u8],
     ) -> io::Result<Bytes> {
-        let is_open = |id: TransferId| self.cross_shard_transfers.get(id).is_some();
+        let is_open = |id: TransferId| self.cross_shard_transfers().get(id).is_some();
         let hidden = |id: TransferId| {
             let is_hidden = is_open(id) || is_open(step_id(id, Step::Hold)) || self.is_payee_leg(id);
             if is_hidden { self.unused_pending_id(id) } else { id }

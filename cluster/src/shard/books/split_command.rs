@@ -267,8 +267,8 @@ impl ShardLedger {
         self.drain_copied_bank_balances(proposal, slot_ownership.shard)?;
         self.shard.split_loans(&served, Side::Child);
         let source = slot_ownership.shard;
-        let contested = self.cross_shard_transfers.contested_ids();
-        let dropped = self.cross_shard_transfers.update_or_remove(|cross_shard| {
+        let contested = self.cross_shard_transfers().contested_ids();
+        let dropped = self.cross_shard_transfers.update_or_remove(self.shard.book(), |cross_shard| {
             served
                 .holds(cross_shard.transfer.debit_account_id)
                 .then(|| cross_shard.with_source_shard(cross_shard.source_shard(source)))
@@ -366,10 +366,10 @@ impl ShardLedger {
         self.shard.split_loans(&leaving.slots, Side::Parent);
         let has_moved =
             |cross_shard: &CrossShardTransfer| leaving.slots.holds(cross_shard.transfer.debit_account_id);
-        let contested = self.cross_shard_transfers.contested_ids();
-        let moved = self
-            .cross_shard_transfers
-            .update_or_remove(|cross_shard| (!has_moved(cross_shard)).then_some(*cross_shard));
+        let contested = self.cross_shard_transfers().contested_ids();
+        let moved = self.cross_shard_transfers.update_or_remove(self.shard.book(), |cross_shard| {
+            (!has_moved(cross_shard)).then_some(*cross_shard)
+        });
         self.shard.forget_sent(&moved);
         self.mark_moved_payment_ids_used(proposal, &contested)?;
         let before = slot_ownership.epochs.last().map_or(&[][..], |epoch| &epoch.apart);

@@ -55,8 +55,10 @@ impl ShardLedger {
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());
         for ((transfer, leg), outcome) in requested.iter().zip(&legs).zip(outcomes) {
             let leg_decision = if transfer.flags.contains(TransferFlags::TO_OTHER_SHARD) {
-                if outcome.status.means_id_is_used() && self.is_id_used_by_undecided_payment(leg.id) {
-                    self.cross_shard_transfers.mark_contested(leg.id);
+                if outcome.status.means_id_is_used()
+                    && let Some(holder) = self.undecided_payment_holding(leg.id)
+                {
+                    self.cross_shard_transfers.mark_contested(holder.transfer.timestamp);
                 }
                 self.incoming_payment_decision(transfer, leg.id, outcome.status)?
             } else {
@@ -129,7 +131,7 @@ impl ShardLedger {
             }
             // The id is held by a payment that is itself undecided. That payment may still fail, and it must if it
             // goes in the opposite direction, so the incoming payment must not get `Exists`.
-            None if status.means_id_is_used() && self.is_id_used_by_undecided_payment(id) => {
+            None if status.means_id_is_used() && self.undecided_payment_holding(id).is_some() => {
                 rejected(Status::IdAlreadyFailed)
             }
             // The id belongs to a different transfer on this shard.
@@ -148,7 +150,7 @@ impl ShardLedger {
         contested: &[TransferId],
     ) -> io::Result<()> {
         for id in contested {
-            if self.cross_shard_transfers.get(*id).is_none() {
+            if self.cross_shard_transfers().get(*id).is_none() {
                 self.shard.set_cross_shard_payment_steps(BTreeMap::from([(*id, PaymentStep::GivenUp)]));
                 self.timestamp_and_apply(proposal, &Command::Pulse)?;
             }
@@ -156,9 +158,9 @@ impl ShardLedger {
         Ok(())
     }
 
-    fn is_id_used_by_undecided_payment(&self, id: TransferId) -> bool {
-        self.shard.book().behaviour().reserves_ids_of_undecided_payments()
-            && self.cross_shard_transfers.get(id).is_some_and(CrossShardTransfer::has_one_record)
+    fn undecided_payment_holding(&self, id: TransferId) -> Option<CrossShardTransfer> {
+        let reserves_ids = self.shard.book().behaviour().reserves_ids_of_undecided_payments();
+        self.cross_shard_transfers().get(id).filter(|open| reserves_ids && open.has_one_record())
     }
 
     /// Returns the decision for a leg, or `None` if it never arrived.

@@ -49,55 +49,6 @@ pub(crate) fn merge_into_ranges(mut timestamps: Vec<Timestamp>) -> Vec<AcceptedR
     runs.map(|run| AcceptedRange { first: run[0], count: run.len() as u64 }).collect()
 }
 
-/// The rows of undecided payments, by the timestamps of their reservations. It may also list rows that have since
-/// been freed or reused.
-#[derive(Default)]
-pub(super) struct RowsByTimestamp {
-    entries: Vec<(Timestamp, u32)>,
-    /// Whether an entry was added out of order, as happens when a checkpoint is restored.
-    needs_sorting: bool,
-}
-
-impl RowsByTimestamp {
-    pub(super) fn len(&self) -> usize {
-        self.entries.len()
-    }
-
-    #[inline]
-    pub(super) fn push(&mut self, timestamp: Timestamp, row: u32) {
-        self.needs_sorting |= self.entries.last().is_some_and(|(last, _)| *last > timestamp);
-        self.entries.push((timestamp, row));
-    }
-
-    pub(super) fn retain(&mut self, keep: impl Fn(Timestamp, u32) -> bool) {
-        self.entries.retain(|(timestamp, row)| keep(*timestamp, *row));
-    }
-
-    pub(super) fn clear(&mut self) {
-        self.entries.clear();
-    }
-
-    /// Restores the order. [`Self::for_each_within`] gives the same result without it, but more slowly.
-    pub(super) fn sort(&mut self) {
-        if std::mem::take(&mut self.needs_sorting) {
-            self.entries.sort_unstable();
-        }
-    }
-
-    /// Calls `visit` for the entries within each range, oldest first.
-    pub(super) fn for_each_within(&self, ranges: &[AcceptedRange], mut visit: impl FnMut(Timestamp, u32)) {
-        let mut entries = std::borrow::Cow::Borrowed(&self.entries[..]);
-        if self.needs_sorting {
-            entries.to_mut().sort_unstable();
-        }
-        for range in ranges {
-            let first = entries.partition_point(|(timestamp, _)| *timestamp < range.first);
-            let within = entries[first..].iter().take_while(|(timestamp, _)| *timestamp < range.end());
-            within.for_each(|(timestamp, row)| visit(*timestamp, *row));
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -20,6 +20,9 @@ const CROSS_SHARD_SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to check that this node is still the leader.
 const LEADERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+/// The time within which a bulk batch normally completes. Until then its task does not wake up to check for a new leader.
+pub(crate) const BULK_LATENCY_EXPECTED: Duration = Duration::from_millis(1_200);
+
 /// Reports the milestones that an event may have to wait for.
 fn visit_milestones(event: &Transfer, mut visit: impl FnMut(TransferId, TransferMilestone)) {
     let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
@@ -104,8 +107,11 @@ fn in_flight_timeout_error() -> ServeError {
 }
 
 /// Completes when this node loses leadership and can deliver no more results, or when the timeout expires.
-async fn wait_until_aborted(proposer: &Proposer) -> ServeError {
+async fn wait_until_aborted(proposer: &Proposer, priority: Priority) -> ServeError {
     let deadline = Instant::now() + CROSS_SHARD_SUBMIT_TIMEOUT;
+    if priority == Priority::Bulk {
+        tokio::time::sleep(BULK_LATENCY_EXPECTED).await;
+    }
     loop {
         tokio::time::sleep(LEADERSHIP_POLL_INTERVAL).await;
         let status = proposer.group().status();
@@ -133,7 +139,7 @@ async fn submit_and_await_final_results(
     events: &[Transfer],
     priority: Priority,
 ) -> Result<Vec<(PackedResult, EventDisposition)>, ServeError> {
-    let aborted = wait_until_aborted(proposer);
+    let aborted = wait_until_aborted(proposer, priority);
     tokio::pin!(aborted);
     let malformed = || ServeError::Unavailable("cannot decode the shard's response".to_owned());
     let mut final_results: Vec<Option<(PackedResult, EventDisposition)>> = vec![None; events.len()];

@@ -1,18 +1,22 @@
 //! The table of open cross-shard transfers on their source shard. It is part of the shard's replicated state.
+//!
+//! A reservation has a complete row here. An undecided payment is stored in the book, and has only a small row
+//! (`table/payments.rs`). [`OpenTransfers`] returns both in the same form, which is also that of a checkpoint.
 
-use crate::shard::cross_shard_transfer::ranges::{AcceptedRange, RowsByTimestamp};
+mod payments;
+mod view;
+
+pub use view::OpenTransfers;
+
+use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::requesters::RequesterNames;
-use crate::shard::cross_shard_transfer::steps::{LegDecision, TRANSFERS_PER_STEP_MAX};
 use crate::shard::error::CheckpointTableError;
 use fen_book::clearing::SHARD_NUMBER_MAX;
 use fen_book::slots::{SlotIndex, hash_of};
-use fen_book::{
-    Amount, Book, CreateTransferStatus, LedgerCode, Timestamp, Transfer, TransferFlags, TransferId,
-};
-use fen_ledger::Total;
+use fen_book::{Amount, Book, Timestamp, Transfer, TransferFlags, TransferId};
 use fen_store::checkpoint::PAGE_BYTES;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::hint::black_box;
+use payments::{PaymentRow, PaymentRows};
+use std::collections::{BTreeSet, VecDeque};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The number of transfers that may wait for a step on one target shard before new ones get `Busy`.
@@ -152,13 +156,13 @@ pub struct CrossShardTable {
     index: SlotIndex,
     free: Vec<u32>,
     expiries: BTreeSet<(u64, TransferId)>,
-    by_timestamp: RowsByTimestamp,
+    payments: PaymentRows,
     /// The queue of transfers awaiting a step, as ascending sequence numbers with their rows. Some entries
     /// are stale.
     due: VecDeque<(u64, u32)>,
     /// The number of queue entries that are not stale.
     due_len: usize,
-    /// The number of queue entries that are not stale for each target shard, indexed by shard number.
+    /// The same plus the undecided payments, for each target shard, indexed by shard number.
     due_by_target: Vec<usize>,
     last_sequence: u64,
     initiators: RequesterNames,
@@ -168,22 +172,15 @@ fn row_index(slot: u32) -> usize {
     usize::try_from(slot).unwrap_or(usize::MAX)
 }
 
-/// Returns the single-record payment in a row, if it was reserved at `timestamp`.
-#[inline]
-fn payment_reserved_at(rows: &[Option<CrossShardRow>], timestamp: Timestamp, slot: u32) -> Option<&Transfer> {
-    let entry = &rows.get(row_index(slot))?.as_ref()?.entry;
-    (entry.has_one_record() && entry.transfer.timestamp == timestamp).then_some(&entry.transfer)
-}
-
 impl CrossShardTable {
     /// Returns the number of open transfers.
     pub fn len(&self) -> usize {
-        self.index.len()
+        self.index.len() + self.payments.len()
     }
 
     /// Returns whether no transfer is open.
     pub fn is_empty(&self) -> bool {
-        self.index.is_empty()
+        self.len() == 0
     }
 
     /// Returns how many times a transfer was queued for a step since the state machine started.
@@ -206,31 +203,6 @@ impl CrossShardTable {
         &mut self.initiators
     }
 
-    /// Iterates over all open transfers in id order.
-    pub fn iter(&self) -> impl Iterator<Item = &CrossShardTransfer> {
-        self.matching_transfers(|_| true)
-    }
-
-    /// Iterates over the open transfers that match a predicate, in id order.
-    pub fn matching_transfers(
-        &self,
-        is_match: impl FnMut(&&CrossShardTransfer) -> bool,
-    ) -> std::vec::IntoIter<&CrossShardTransfer> {
-        let entries = self.rows.iter().flatten().map(|row| &row.entry);
-        let mut all: Vec<&CrossShardTransfer> = entries.filter(is_match).collect();
-        all.sort_unstable_by_key(|entry| entry.transfer.id);
-        all.into_iter()
-    }
-
-    /// Returns the amounts in flight or reserved, by ledger.
-    pub fn in_flight_totals(&self) -> BTreeMap<LedgerCode, Total> {
-        let mut sums: BTreeMap<LedgerCode, Total> = BTreeMap::new();
-        for row in self.rows.iter().flatten() {
-            sums.entry(row.entry.transfer.ledger).or_default().add(row.entry.transfer.amount);
-        }
-        sums
-    }
-
     #[inline]
     fn find_row_number(&self, id: TransferId) -> Option<u32> {
         let is_match = |slot| self.row(slot).is_some_and(|row| row.entry.transfer.id == id);
@@ -242,25 +214,9 @@ impl CrossShardTable {
         self.rows.get(row_index(slot))?.as_ref()
     }
 
-    /// Returns the open entry for a transfer id.
-    #[inline]
-    pub fn get(&self, id: TransferId) -> Option<&CrossShardTransfer> {
-        self.row(self.find_row_number(id)?).map(|row| &row.entry)
-    }
-
-    /// Iterates over the queued transfers with a sequence number above `sequence`, oldest first, with their
-    /// sequence numbers.
-    pub fn due_after(&self, sequence: u64) -> impl Iterator<Item = (u64, &CrossShardTransfer)> {
-        let first = self.due.partition_point(|(queued, _)| *queued <= sequence);
-        self.due.range(first..).filter_map(|(sequence, slot)| {
-            let row = self.row(*slot).filter(|row| row.sequence == *sequence)?;
-            Some((*sequence, &row.entry))
-        })
-    }
-
     /// Returns the number of transfers awaiting a step.
     pub fn due_len(&self) -> usize {
-        self.due_len
+        self.due_len + self.payments.len()
     }
 
     /// Returns the target shards for which at least [`IN_FLIGHT_PER_TARGET_MAX`] transfers await a step.
@@ -271,16 +227,22 @@ impl CrossShardTable {
             .map(|(target, _)| target)
     }
 
-    /// Prefetches the entries of several payments, so that their cache misses overlap.
-    pub fn prefetch(&self, ids: &(impl Iterator<Item = TransferId> + Clone)) {
-        let hashes = || ids.clone().map(|id| hash_of(id.get()));
-        black_box(hashes().fold(0, |acc, hash| acc ^ self.index.peek(hash)));
-        let rows = hashes().filter_map(|hash| self.row(self.index.candidate(hash)?));
-        black_box(rows.fold(0, |acc, row| acc ^ row.sequence ^ row.entry.expires_at));
+    /// Opens a cross-shard transfer.
+    #[inline]
+    pub fn insert(&mut self, entry: CrossShardTransfer) {
+        if self.due_by_target.len() <= row_index(entry.target) {
+            self.due_by_target.resize(row_index(entry.target) + 1, 0);
+        }
+        if entry.has_one_record() {
+            self.last_sequence += 1;
+            self.due_by_target[row_index(entry.target)] += 1;
+            self.payments.push(PaymentRow::new(&entry, self.last_sequence));
+        } else {
+            self.insert_complete_row(entry);
+        }
     }
 
-    /// Opens a cross-shard transfer.
-    pub fn insert(&mut self, entry: CrossShardTransfer) {
+    fn insert_complete_row(&mut self, entry: CrossShardTransfer) {
         let id = entry.transfer.id;
         assert!(self.find_row_number(id).is_none(), "a cross-shard transfer is opened only once");
         let slot = self.free.pop().unwrap_or_else(|| {
@@ -291,20 +253,20 @@ impl CrossShardTable {
         self.rows[row_index(slot)] = Some(CrossShardRow { entry, sequence: 0 });
         self.index.insert(hash_of(id.get()), slot);
         self.enqueue_by_stage(slot);
-        if entry.has_one_record() {
-            self.by_timestamp.push(entry.transfer.timestamp, slot);
-        }
     }
 
-    /// Returns the decisions that ranges stand for. Payments that are already decided are left out.
-    pub fn expand_ranges(&self, ranges: &[AcceptedRange]) -> Vec<LegDecision> {
-        let mut decisions = Vec::with_capacity(self.len().min(TRANSFERS_PER_STEP_MAX));
-        self.by_timestamp.for_each_within(ranges, |timestamp, slot| {
-            if let Some(payment) = payment_reserved_at(&self.rows, timestamp, slot) {
-                decisions.push(LegDecision::new(payment.id, CreateTransferStatus::Created, payment.amount));
-            }
+    /// Passes the undecided payments in a range to `decide`, oldest first, and removes those for which it returns
+    /// `true`.
+    pub(crate) fn remove_payments(
+        &mut self,
+        range: AcceptedRange,
+        mut decide: impl FnMut(&PaymentRow) -> bool,
+    ) {
+        self.payments.remove_within(range, |row| {
+            let is_decided = decide(row);
+            self.due_by_target[row_index(row.target)] -= usize::from(is_decided);
+            is_decided
         });
-        decisions
     }
 
     /// Moves a transfer to another stage.
@@ -315,20 +277,15 @@ impl CrossShardTable {
         self.enqueue_by_stage(slot);
     }
 
-    /// Records that an incoming payment was rejected because an undecided payment holds its id, if one does.
-    pub fn mark_contested(&mut self, id: TransferId) {
-        let row = self.find_row_number(id).and_then(|slot| self.rows[row_index(slot)].as_mut());
-        if let Some(row) = row.filter(|row| row.entry.has_one_record()) {
-            row.entry.contested = 1;
+    /// Records that an incoming payment was rejected because the undecided payment that was reserved at `timestamp`
+    /// holds its id.
+    pub fn mark_contested(&mut self, timestamp: Timestamp) {
+        if let Some(row) = self.payments.get_mut(timestamp) {
+            row.contested = 1;
         }
     }
 
-    /// Returns the ids that were [marked](Self::mark_contested).
-    pub fn contested_ids(&self) -> Vec<TransferId> {
-        self.matching_transfers(|entry| entry.contested != 0).map(|entry| entry.transfer.id).collect()
-    }
-
-    /// Removes a transfer from the table.
+    /// Removes a transfer that has a complete row.
     pub fn remove(&mut self, id: TransferId) {
         let Some(slot) = self.find_row_number(id) else { return };
         self.index.remove(hash_of(id.get()), slot);
@@ -339,12 +296,11 @@ impl CrossShardTable {
         if row.entry.expires_at != 0 {
             self.expiries.remove(&(row.entry.expires_at, id));
         }
-        if self.is_empty() {
+        if self.index.is_empty() {
             // The next batch then gets adjacent rows, instead of those freed in the order of the decisions.
             self.rows.clear();
             self.free.clear();
             self.due.clear();
-            self.by_timestamp.clear();
         }
     }
 
@@ -352,12 +308,13 @@ impl CrossShardTable {
     /// returns their ids.
     pub fn update_or_remove(
         &mut self,
+        book: &Book,
         keep: impl Fn(&CrossShardTransfer) -> Option<CrossShardTransfer>,
     ) -> Vec<TransferId> {
         let mut removed = Vec::new();
         let mut retained = Vec::new();
-        for entry in self.iter() {
-            match keep(entry) {
+        for entry in OpenTransfers::new(self, book).by_id() {
+            match keep(&entry) {
                 Some(entry) => retained.push(entry),
                 None => removed.push(entry.transfer.id),
             }
@@ -367,6 +324,7 @@ impl CrossShardTable {
         for entry in retained {
             self.insert(entry);
         }
+        self.payments.compact();
         removed
     }
 
@@ -374,9 +332,6 @@ impl CrossShardTable {
     fn enqueue_by_stage(&mut self, slot: u32) {
         let row = self.rows[row_index(slot)].as_mut().expect("an open cross-shard transfer has a row");
         let target = row_index(row.entry.target);
-        if self.due_by_target.len() <= target {
-            self.due_by_target.resize(target + 1, 0);
-        }
         self.due_len -= usize::from(row.sequence != 0);
         self.due_by_target[target] -= usize::from(row.sequence != 0);
         row.sequence = 0;
@@ -408,16 +363,12 @@ impl CrossShardTable {
         }
     }
 
-    /// Drops the initiator names and index entries that no open transfer needs. Called after each command.
+    /// Drops the initiator names and rows that no open transfer needs. Called after a restore and after each command.
     pub fn compact(&mut self) {
         if self.is_empty() {
             self.initiators.clear();
         }
-        if self.by_timestamp.len() > 2 * self.len() + STALE_ENTRIES_MIN {
-            self.by_timestamp
-                .retain(|timestamp, slot| payment_reserved_at(&self.rows, timestamp, slot).is_some());
-        }
-        self.by_timestamp.sort();
+        self.payments.compact();
     }
 
     /// Returns the reservations that have expired in the book but are still open here. One whose payer is
@@ -437,21 +388,7 @@ impl CrossShardTable {
         }
     }
 
-    /// Serialises the table as checkpoint pages.
-    pub fn to_checkpoint_pages(&self) -> Vec<Vec<u8>> {
-        let all: Vec<CrossShardTransfer> = self.iter().copied().collect();
-        let page = |chunk: &[CrossShardTransfer]| {
-            let mut bytes = Vec::with_capacity(PAGE_BYTES);
-            bytes.extend_from_slice(&(chunk.len() as u64).to_le_bytes());
-            bytes.resize(PAGE_HEADER_BYTES, 0);
-            bytes.extend_from_slice(chunk.as_bytes());
-            bytes.resize(PAGE_BYTES, 0);
-            bytes
-        };
-        all.chunks(TRANSFERS_PER_PAGE).map(page).collect()
-    }
-
-    /// Restores one checkpoint page.
+    /// Restores one checkpoint page. Call [`Self::compact`] after the last.
     pub fn restore(&mut self, page: &[u8]) -> Result<(), CheckpointTableError> {
         let corrupt = || CheckpointTableError::CrossShardTransfers;
         let (count, _) = page.split_first_chunk::<8>().ok_or_else(corrupt)?;
@@ -461,7 +398,9 @@ impl CrossShardTable {
         }
         for record in page[PAGE_HEADER_BYTES..].chunks_exact(size_of::<CrossShardTransfer>()).take(count) {
             let entry = CrossShardTransfer::read_from_bytes(record).map_err(|_| corrupt())?;
-            let is_valid = (1..=4).contains(&entry.stage) && entry.target <= SHARD_NUMBER_MAX;
+            let last_stage =
+                if entry.has_one_record() { CrossShardStage::Out } else { CrossShardStage::Voiding };
+            let is_valid = (1..=last_stage as u8).contains(&entry.stage) && entry.target <= SHARD_NUMBER_MAX;
             if !is_valid || self.find_row_number(entry.transfer.id).is_some() {
                 return Err(corrupt());
             }

@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use super::steps::{self, EventDisposition, LegDecision, LegEnd, kind};
-use super::table::{CrossShardStage, CrossShardTable};
+use super::table::{CrossShardStage, CrossShardTable, OpenTransfers};
 use crate::shard::books::ShardLedger;
 use bytes::Bytes;
 use fen_api::records;
@@ -372,7 +372,7 @@ fn run_scenario(mut seed: u64) {
         let open: Vec<Transfer> = environment
             .shard_books(source)
             .cross_shard_transfers()
-            .iter()
+            .by_id()
             .map(|open| open.transfer)
             .collect();
         for transfer in open {
@@ -406,7 +406,7 @@ fn run_to_decision(
     if first.1 == EventDisposition::Final {
         return first.0;
     }
-    let entry = environment.shard_books(source).cross_shard_transfers().get(transfer.id).copied().unwrap();
+    let entry = environment.shard_books(source).cross_shard_transfers().get(transfer.id).unwrap();
     let decisions = environment.apply(
         target,
         kind::APPLY_LEG_ON_TARGET,
@@ -627,7 +627,8 @@ fn table_round_trips_through_pages() {
     for page in crossings.to_checkpoint_pages() {
         restored.restore(&page).unwrap();
     }
-    assert!(crossings.iter().eq(restored.iter()));
+    let restored = OpenTransfers::new(&restored, environment.shard_books(1).shard().book());
+    assert!(crossings.by_id().eq(restored.by_id()));
     assert_eq!(crossings.due_after(0).count(), restored.due_after(0).count());
     assert!(crossings.to_checkpoint_pages().len() > 2);
     for (index, byte) in [(0, 0xff), (160 + 16 - 4, 9)] {

@@ -74,9 +74,9 @@ impl ShardReader<'_> {
             .proposer
             .group()
             .read_local(|machine| {
-                let is_in_flight = |open: &&CrossShardTransfer| open.stage() != CrossShardStage::Reserved;
+                let is_in_flight = |open: &CrossShardTransfer| open.stage() != CrossShardStage::Reserved;
                 (
-                    machine.books().cross_shard_transfers().iter().filter(is_in_flight).count(),
+                    machine.books().cross_shard_transfers().by_id().filter(is_in_flight).count(),
                     machine.cross_shard_cut(),
                 )
             })

@@ -35,8 +35,8 @@ impl ClearingAccountIndex {
             accounts: self.slots.iter().map(part).collect(),
             steps: books
                 .cross_shard_transfers()
-                .iter()
-                .filter_map(|transfer| in_flight_cut_step(transfer, books.number()))
+                .by_id()
+                .filter_map(|transfer| in_flight_cut_step(&transfer, books.number()))
                 .collect(),
         }
     }

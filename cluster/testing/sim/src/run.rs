@@ -398,9 +398,8 @@ impl SimRun {
             for shard in 1..=self.sim_cluster.shards {
                 let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
                 let group = proposer.group();
-                let open = group
-                    .read_local(|machine| machine.books().cross_shard_transfers().iter().next().copied())
-                    .await;
+                let open =
+                    group.read_local(|machine| machine.books().cross_shard_transfers().by_id().next()).await;
                 if let Ok(Some(open)) = open {
                     return Some(format!("node {}, shard {shard}: {:?}, {open:?}", host.id, open.stage()));
                 }

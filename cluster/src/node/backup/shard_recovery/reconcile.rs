@@ -305,7 +305,7 @@ impl ReconciliationAttempt<'_> {
 
     /// Posts or voids a reservation under a derived id, because the client's own id was lost.
     fn end_reservation(&mut self, end: LegEnd) -> io::Result<()> {
-        let open = self.books.cross_shard_transfers().get(end.id).copied();
+        let open = self.books.cross_shard_transfers().get(end.id);
         let Some(open) = open.filter(CrossShardTransfer::is_reservation) else { return Ok(()) };
         match open.stage() {
             CrossShardStage::Out => self.apply_accepted_decision(end.id, open.transfer.amount)?,
@@ -326,7 +326,7 @@ impl ReconciliationAttempt<'_> {
         };
         self.apply(kind::RESERVE_ON_SOURCE, Bytes::copy_from_slice(event.as_bytes()))?;
         let expected = if end.is_post() { CrossShardStage::Posting } else { CrossShardStage::Voiding };
-        if self.books.cross_shard_transfers().get(end.id).map(CrossShardTransfer::stage) != Some(expected) {
+        if self.books.cross_shard_transfers().get(end.id).map(|open| open.stage()) != Some(expected) {
             return Err(rejected_step_error("post or void", end.id));
         }
         let Transfer { debit_account_id, credit_account_id, ledger, code, .. } = open.transfer;

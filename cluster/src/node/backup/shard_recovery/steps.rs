@@ -118,13 +118,13 @@ impl<'a> LostShardStepCollector<'a> {
             };
             for decision in decisions.into_iter().filter(is_accepted) {
                 if let Some(open) = open(decision.id).filter(|open| open.stage() == CrossShardStage::Out) {
-                    self.add_next_step(books, open, Some(decision.amount), time);
+                    self.add_next_step(books, &open, Some(decision.amount), time);
                 }
             }
         } else if command.kind == kind::RECORD_LEG_END_ON_SOURCE {
             for open in decode_unaligned_records::<TransferId>(&command.body).into_iter().filter_map(open) {
                 if open.stage() != CrossShardStage::Out {
-                    self.add_next_step(books, open, None, time);
+                    self.add_next_step(books, &open, None, time);
                 }
             }
         }
@@ -132,8 +132,8 @@ impl<'a> LostShardStepCollector<'a> {
 
     /// Adds the steps that a shard is still waiting for. The lost shard may have taken them, and spent the money.
     pub(super) fn add_unacknowledged_steps(&mut self, books: &ShardLedger) {
-        for open in books.cross_shard_transfers().iter() {
-            self.add_next_step(books, open, None, u64::MAX);
+        for open in books.cross_shard_transfers().by_id() {
+            self.add_next_step(books, &open, None, u64::MAX);
         }
     }
 

@@ -8,7 +8,7 @@ fn run_payment(environment: &mut CrossShardFixture, transfer: Transfer) -> (Stat
         environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
         [(Status::Created, EventDisposition::InFlight)]
     );
-    let open = environment.shard_books(1).cross_shard_transfers().get(transfer.id).copied().unwrap();
+    let open = environment.shard_books(1).cross_shard_transfers().get(transfer.id).unwrap();
     let decisions =
         environment.apply(2, kind::APPLY_LEG_ON_TARGET, &steps::encode_step((1, 2), &[open.transfer]));
     let response = environment.apply(1, kind::DECIDE_ON_SOURCE, &decisions);
@@ -184,15 +184,16 @@ fn history_records_payment_initiator() {
         .for_each(|page| restored.restore(page).unwrap());
     restored
         .restore_initiators(environment.shard_books(1).cross_shard_transfers().initiators().all().to_vec());
-    let names = |crossings: &CrossShardTable| {
-        let name = |open: &crate::shard::cross_shard_transfer::table::CrossShardTransfer| {
+    let restored = OpenTransfers::new(&restored, environment.shard_books(1).shard().book());
+    let names = |crossings: OpenTransfers<'_>| {
+        let name = |open: crate::shard::cross_shard_transfer::table::CrossShardTransfer| {
             crossings.initiators().name(open.initiator_index()).to_owned()
         };
-        crossings.iter().map(name).collect::<Vec<_>>()
+        crossings.by_id().map(name).collect::<Vec<_>>()
     };
-    assert_eq!(names(&restored), names(environment.shard_books(1).cross_shard_transfers()));
+    assert_eq!(names(restored), names(environment.shard_books(1).cross_shard_transfers()));
     let legs: Vec<Transfer> =
-        environment.shard_books(1).cross_shard_transfers().iter().map(|open| open.transfer).collect();
+        environment.shard_books(1).cross_shard_transfers().by_id().map(|open| open.transfer).collect();
     let decisions = environment.apply(2, kind::APPLY_LEG_ON_TARGET, &steps::encode_step((1, 2), &legs));
     environment.apply(1, kind::DECIDE_ON_SOURCE, &decisions);
     let book = environment.shard_books(1).shard().book();

@@ -62,6 +62,13 @@ proptest! {
             // A checkpoint lists the payments in the order of their ids.
             let (table, mut restored) = (with_ranges.shard_books(1).cross_shard_transfers(), CrossShardTable::default());
             table.to_checkpoint_pages().iter().for_each(|page| restored.restore(page).unwrap());
+            restored.compact();
+            let restored = OpenTransfers::new(&restored, with_ranges.shard_books(1).shard().book());
+            prop_assert!(restored.has_all_reservations() && restored.by_id().eq(table.by_id()));
+            let sequences: Vec<u64> = restored.due_after(0).map(|(sequence, _)| sequence).collect();
+            prop_assert!(sequences.is_sorted() && sequences.len() == table.due_len());
+            let undecided = accepted.iter().filter(|decision| table.get(decision.id).is_some());
+            prop_assert!(undecided.eq(&table.expand_ranges(&ranges)));
             prop_assert_eq!(restored.expand_ranges(&ranges), table.expand_ranges(&ranges));
             with_ranges.apply(1, kind::ACCEPT_RANGES_ON_SOURCE, ranges.as_bytes());
             reference.apply(1, kind::DECIDE_ON_SOURCE, accepted.as_bytes());
@@ -75,7 +82,7 @@ proptest! {
 }
 
 #[test]
-fn range_ignores_a_later_payment_in_the_same_row() {
+fn repeated_range_ignores_a_later_payment() {
     let mut fixture = CrossShardFixture::with_newest_behaviour();
     let decided = send_payments(&mut fixture, &[vec![(2, 0, 5, false), (3, 0, 5, false)]]);
     let ranges = merge_into_ranges(vec![decided[0].0.transfer.timestamp]);
@@ -84,6 +91,6 @@ fn range_ignores_a_later_payment_in_the_same_row() {
     fixture.reserve_on_source(1, &[steps::mark_cross_shard(&later, 2)]);
     fixture.apply(1, kind::ACCEPT_RANGES_ON_SOURCE, ranges.as_bytes());
     let open: Vec<TransferId> =
-        fixture.shard_books(1).cross_shard_transfers().iter().map(|open| open.transfer.id).collect();
+        fixture.shard_books(1).cross_shard_transfers().by_id().map(|open| open.transfer.id).collect();
     assert_eq!(open, [later.id, decided[1].1.id]);
 }

@@ -1,0 +1,130 @@
+//! Reads complete open transfers from the table and the book's reservations.
+
+use super::payments::PaymentRow;
+use super::{CrossShardTable, CrossShardTransfer, PAGE_HEADER_BYTES, TRANSFERS_PER_PAGE};
+use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
+use crate::shard::cross_shard_transfer::steps::LegDecision;
+use fen_book::{Book, CreateTransferStatus, LedgerCode, TransferId};
+use fen_ledger::Total;
+use fen_store::checkpoint::PAGE_BYTES;
+use std::collections::BTreeMap;
+use zerocopy::IntoBytes;
+
+/// The open cross-shard transfers of a source shard. Dereferences to their table.
+#[derive(Clone, Copy)]
+pub struct OpenTransfers<'a> {
+    table: &'a CrossShardTable,
+    book: &'a Book,
+}
+
+impl std::ops::Deref for OpenTransfers<'_> {
+    type Target = CrossShardTable;
+
+    fn deref(&self) -> &CrossShardTable {
+        self.table
+    }
+}
+
+impl<'a> OpenTransfers<'a> {
+    /// Combines a table with the book that holds its reservations.
+    pub fn new(table: &'a CrossShardTable, book: &'a Book) -> Self {
+        Self { table, book }
+    }
+
+    /// Returns whether the book has the reservation of every undecided payment. The other methods require it.
+    pub fn has_all_reservations(self) -> bool {
+        self.table.payments.after(0).all(|row| {
+            let reservation = self.book.pendings().get(row.id);
+            reservation
+                .is_some_and(|pending| !pending.is_recorded() && pending.transfer.timestamp == row.timestamp)
+        })
+    }
+
+    #[inline]
+    fn complete_payment(self, row: &PaymentRow) -> CrossShardTransfer {
+        row.with_reservation(
+            &self.book.pendings().get(row.id).expect("an undecided payment is reserved").transfer,
+        )
+    }
+
+    /// Returns the open transfer with this id.
+    pub fn get(self, id: TransferId) -> Option<CrossShardTransfer> {
+        let reservation = self.book.pendings().get(id).filter(|pending| !pending.is_recorded());
+        let payment = reservation.and_then(|pending| {
+            Some(self.table.payments.get(pending.transfer.timestamp)?.with_reservation(&pending.transfer))
+        });
+        payment.or_else(|| Some(self.table.row(self.table.find_row_number(id)?)?.entry))
+    }
+
+    fn unordered(self) -> impl Iterator<Item = CrossShardTransfer> {
+        let payments = self.table.payments.after(0).map(move |row| self.complete_payment(row));
+        self.table.rows.iter().flatten().map(|row| row.entry).chain(payments)
+    }
+
+    /// Iterates over all open transfers in id order.
+    pub fn by_id(self) -> std::vec::IntoIter<CrossShardTransfer> {
+        self.matching_transfers(|_| true)
+    }
+
+    /// Iterates over the open transfers that match a predicate, in id order.
+    pub fn matching_transfers(
+        self,
+        is_match: impl FnMut(&CrossShardTransfer) -> bool,
+    ) -> std::vec::IntoIter<CrossShardTransfer> {
+        let mut all: Vec<CrossShardTransfer> = self.unordered().filter(is_match).collect();
+        all.sort_unstable_by_key(|entry| entry.transfer.id);
+        all.into_iter()
+    }
+
+    /// Returns the amounts in flight or reserved, by ledger.
+    pub fn in_flight_totals(self) -> BTreeMap<LedgerCode, Total> {
+        let mut sums: BTreeMap<LedgerCode, Total> = BTreeMap::new();
+        for open in self.unordered() {
+            sums.entry(open.transfer.ledger).or_default().add(open.transfer.amount);
+        }
+        sums
+    }
+
+    /// Iterates over the transfers that await a step and have a sequence number above `sequence`, oldest first,
+    /// with their sequence numbers.
+    pub fn due_after(self, sequence: u64) -> impl Iterator<Item = (u64, CrossShardTransfer)> {
+        let table = self.table;
+        let queued = table.due.range(table.due.partition_point(|(queued, _)| *queued <= sequence)..);
+        let rows =
+            queued.filter_map(|(sequence, slot)| table.row(*slot).filter(|row| row.sequence == *sequence));
+        let (mut rows, mut payments) = (rows.peekable(), table.payments.after(sequence).peekable());
+        std::iter::from_fn(move || {
+            let next_row = rows.peek().map_or(u64::MAX, |row| row.sequence);
+            let payment = payments.next_if(|payment| payment.sequence < next_row);
+            let payment = payment.map(|payment| (payment.sequence, self.complete_payment(payment)));
+            payment.or_else(|| rows.next().map(|row| (row.sequence, row.entry)))
+        })
+    }
+
+    /// Returns the decisions that ranges stand for. Payments that are already decided are left out.
+    pub fn expand_ranges(self, ranges: &[AcceptedRange]) -> Vec<LegDecision> {
+        let rows = ranges.iter().flat_map(|range| self.table.payments.within(*range));
+        let payments = rows.map(|row| self.complete_payment(row).transfer);
+        payments
+            .map(|payment| LegDecision::new(payment.id, CreateTransferStatus::Created, payment.amount))
+            .collect()
+    }
+
+    /// Returns the ids that were [marked](CrossShardTable::mark_contested), in ascending order.
+    pub fn contested_ids(self) -> Vec<TransferId> {
+        self.matching_transfers(|entry| entry.contested != 0).map(|entry| entry.transfer.id).collect()
+    }
+
+    /// Serialises the transfers as checkpoint pages.
+    pub fn to_checkpoint_pages(self) -> Vec<Vec<u8>> {
+        let page = |chunk: &[CrossShardTransfer]| {
+            let mut bytes = Vec::with_capacity(PAGE_BYTES);
+            bytes.extend_from_slice(&(chunk.len() as u64).to_le_bytes());
+            bytes.resize(PAGE_HEADER_BYTES, 0);
+            bytes.extend_from_slice(chunk.as_bytes());
+            bytes.resize(PAGE_BYTES, 0);
+            bytes
+        };
+        self.by_id().as_slice().chunks(TRANSFERS_PER_PAGE).map(page).collect()
+    }
+}
