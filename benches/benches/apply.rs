@@ -5,7 +5,9 @@
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fen_benches::{IdScheme, WorkloadRng, account_id, build_account, random_transfers};
-use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{
+    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOrder,
+};
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_book::{
     Account, Behaviour, Book, BusinessDate, Command, EVENTS_MAX, Prefetch, Reply, Timestamp, Transfer,
@@ -71,7 +73,7 @@ fn open_deposits(book: &mut Book, mut clock: u64, accounts: u64) -> u64 {
         act: AgreementAction::OpenDeposit { product_id: 201, renews: false },
     };
     let numbers: Vec<u64> = (0..accounts).collect();
-    for chunk in numbers.chunks(AGREEMENT_ORDERS_MAX) {
+    for chunk in numbers.chunks(AGREEMENT_OPERATIONS_MAX) {
         apply_agreement(AgreementCommand::Orders(chunk.iter().map(order).collect()));
     }
     clock
@@ -108,7 +110,7 @@ fn post_batch(book: &mut Book, batch: &[Transfer], clock: u64) -> u64 {
     assert!(matches!(reply, Reply::Transfers(_)));
     let full: Vec<u32> = book.tail().full_chunks().map(|chunk| chunk.number).collect();
     for number in full {
-        book.forget_chunk(number);
+        book.evict_sealed_chunk(number);
     }
     clock
 }

@@ -64,7 +64,7 @@ pub fn full_chunks(count: usize, accounts: u64, ids: IdScheme) -> Vec<FullChunk>
         let full: Vec<Arc<Chunk>> = book.tail().full_chunks().map(Arc::clone).collect();
         for chunk in full {
             let account_ids = chunk.touches.iter().map(|touch| book.accounts().get(touch.slot).id).collect();
-            book.forget_chunk(chunk.number);
+            book.evict_sealed_chunk(chunk.number);
             chunks.push(FullChunk { chunk, account_ids });
         }
     }

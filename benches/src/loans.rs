@@ -114,7 +114,7 @@ impl LendingBank {
         let reply = self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing());
         let full: Vec<u32> = self.book.tail().full_chunks().map(|chunk| chunk.number).collect();
         for number in full {
-            self.book.forget_chunk(number);
+            self.book.evict_sealed_chunk(number);
         }
         reply
     }

@@ -64,7 +64,10 @@ pub(crate) use execute::ExecuteError;
 use crate::error::{ServeError, client_message, error_code_headers};
 use crate::node::NodeContext;
 use crate::peer_request::Priority;
-use fen_api::{AGE_KEY, LEADER_KEY, PRIORITY_KEY, READ_KEY, RETRY_KEY};
+use fen_api::{
+    LEADER_ADDRESS_METADATA_KEY, PRIORITY_KEY, READ_CONSISTENCY_METADATA_KEY, RESPONSE_AGE_METADATA_KEY,
+    RETRY_DELAY_METADATA_KEY,
+};
 use fen_net::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -121,12 +124,13 @@ impl CallContext {
         }
     }
 
-    /// Creates a call with this timeout and the [`READ_KEY`] and [`PRIORITY_KEY`] that `header` returns.
+    /// Creates a call with this timeout and the [`READ_CONSISTENCY_METADATA_KEY`] and [`PRIORITY_KEY`] that
+    /// `header` returns.
     fn with_headers<'a>(
         requested_timeout: Option<Duration>,
         header: impl Fn(&str) -> Option<&'a str>,
     ) -> Self {
-        let read = header(READ_KEY);
+        let read = header(READ_CONSISTENCY_METADATA_KEY);
         let priority = if header(PRIORITY_KEY) == Some("bulk") { Priority::Bulk } else { Priority::Normal };
         let call = Self::with_timeout(requested_timeout, read == Some("member"));
         Self {
@@ -207,7 +211,7 @@ impl Gateway {
     /// Adds the leader's address to the response if the leader is another node.
     fn add_leader_hint<T>(&self, response: &mut Response<T>, leader: Option<NodeId>) {
         if let Some(address) = self.remote_leader_address(leader).and_then(|address| address.parse().ok()) {
-            response.metadata_mut().insert(LEADER_KEY, address);
+            response.metadata_mut().insert(LEADER_ADDRESS_METADATA_KEY, address);
         }
     }
 
@@ -222,7 +226,7 @@ impl Gateway {
     fn build_read_response<T>(message: T, call: &CallContext) -> Response<T> {
         let mut response = Response::new(message);
         if let Some(age) = call.staleness_ms().and_then(|age| age.to_string().parse().ok()) {
-            response.metadata_mut().insert(AGE_KEY, age);
+            response.metadata_mut().insert(RESPONSE_AGE_METADATA_KEY, age);
         }
         response
     }
@@ -258,7 +262,7 @@ fn to_grpc_status(error: ServeError) -> Status {
     let mut status = Status::with_metadata(grpc_code, client_message(code, &message), metadata);
     if status.code() == tonic::Code::ResourceExhausted {
         let retry = OVERLOAD_RETRY_DELAY_MS.to_string().parse().expect("digits are a valid metadata value");
-        status.metadata_mut().insert(RETRY_KEY, retry);
+        status.metadata_mut().insert(RETRY_DELAY_METADATA_KEY, retry);
     }
     status
 }

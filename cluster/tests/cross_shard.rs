@@ -17,7 +17,8 @@ use fen_cluster::NodeResourceLimits;
 use fen_ledger::export::ExportRequest;
 use fen_ledger::search::Bounds;
 use fen_ledger::{
-    AccountSearch, Change, Direction, Period, Split, StatementQuery, TransferSearch, TurnoverQuery,
+    AccountSearch, Change, Direction, Period, StatementQuery, TransferSearch, TurnoverGranularity,
+    TurnoverQuery,
 };
 use fen_proof::TreeHash;
 use fen_proof::tree::{TreeHead, check_consistency, check_inclusion};
@@ -250,7 +251,7 @@ async fn snapshot_reads_and_trial_balances_show_one_point_in_time() {
 async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
     let paid = CUSTOMERS + u64::try_from(batch.len()).unwrap();
     let moved = u128::from(CUSTOMERS) * 1_000 + 3 * u128::try_from(batch.len()).unwrap();
-    for split in [Split::Whole, Split::Days] {
+    for split in [TurnoverGranularity::Whole, TurnoverGranularity::Days] {
         let sums = client.turnover(&TurnoverQuery { split, ..TurnoverQuery::default() }).await.unwrap();
         let [line] = &sums.lines[..] else { panic!("expected one line (one code, one day): {sums:?}") };
         assert_eq!((line.posted_count, line.posted.get()), (paid, Some(moved)));

@@ -19,7 +19,7 @@ const RELEASED: &[(&str, &[&str])] = &[
     ("cluster/api::statements", &["loan_postings", "statement", "statement_line"]),
     ("cluster/api::token", &["for_token", "from_environment", "in_file", "new"]),
     ("ledger/core/book::agreement::command", &["decode"]),
-    ("ledger/core/book::command", &["decode", "of_log"]),
+    ("ledger/core/book::command", &["decode", "decode_log_entry"]),
     ("ledger/core/book::loan::command", &["check", "decode"]),
     ("ledger/core/book::non_money", &["applied"]),
     ("ledger/core/book::payment_files::codec", &["decode", "from_bytes"]),

@@ -32,16 +32,16 @@
 //! with the transfers. Entries written before callers were recorded return `None`.
 
 use crate::error::{LedgerError, LedgerResult, error_message};
-use crate::past::Past;
+use crate::past::HistorySource;
 use crate::{Body, Ledger, Ticket};
-use fen_book::callers::{NAME_MAX, RecordedCallers, caller_before};
+use fen_book::callers::{CALLER_NAME_BYTES_MAX, RecordedCallers, caller_before};
 use fen_book::{AccountFlags, AccountId, Book, RecordNumber, Timestamp, TransferId};
 use fen_store::journal::Journal;
 use std::ops::Deref;
 use std::sync::Arc;
 
 /// The name used for callers that give none, meaning the process that embeds the ledger.
-pub const LOCAL: &str = "local";
+pub const LOCAL_CALLER_NAME: &str = "local";
 
 /// A handle that attributes every command to a named caller, as later reported by [`Ledger::requested_by`].
 #[derive(Clone, Debug)]
@@ -52,14 +52,14 @@ pub struct Actor<'a> {
 
 impl Ledger {
     /// Returns a handle that records a caller name, such as `person/clerk-1`, with each command. Without one,
-    /// the caller is [`LOCAL`].
+    /// the caller is [`LOCAL_CALLER_NAME`].
     ///
     /// # Errors
     /// Returns [`LedgerError::Unreadable`] if the name is empty or too long, or contains a line break or
     /// other control character.
     pub fn actor(&self, name: &str) -> LedgerResult<Actor<'_>> {
-        if name.is_empty() || name.len() > NAME_MAX || name.chars().any(char::is_control) {
-            let reason = format!("an actor name must be 1 to {NAME_MAX} bytes on a single line");
+        if name.is_empty() || name.len() > CALLER_NAME_BYTES_MAX || name.chars().any(char::is_control) {
+            let reason = format!("an actor name must be 1 to {CALLER_NAME_BYTES_MAX} bytes on a single line");
             return Err(LedgerError::Unreadable(Arc::from(reason)));
         }
         Ok(Actor { ledger: self, name: Arc::from(name) })
@@ -173,7 +173,7 @@ fn find_account_opener(book: &Book, callers: &RecordedCallers, timestamp: Timest
 ///
 /// # Errors
 /// Returns the same errors as that function.
-pub fn opened_by(history: &impl Past, ids: &[AccountId]) -> LedgerResult<Vec<Option<String>>> {
+pub fn opened_by(history: &impl HistorySource, ids: &[AccountId]) -> LedgerResult<Vec<Option<String>>> {
     let requested_ids = ids.to_vec();
     let (found, callers) = history.look(move |book| {
         let callers = book.recorded_callers().clone();
@@ -206,7 +206,7 @@ pub fn opened_by(history: &impl Past, ids: &[AccountId]) -> LedgerResult<Vec<Opt
 ///
 /// # Errors
 /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
-pub fn requested_by(history: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
+pub fn requested_by(history: &impl HistorySource, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
     let requested_ids = ids.to_vec();
     let (lookups, callers, tail_start) = history.look(move |book| {
         let callers = book.recorded_callers().clone();
@@ -265,4 +265,4 @@ fn search_sealed_for_caller(
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::requested_by as asked_by;
+pub use self::{LOCAL_CALLER_NAME as LOCAL, requested_by as asked_by};

@@ -23,11 +23,11 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-use crate::past::Past as _;
+use crate::past::HistorySource as _;
 use crate::{AccountId, Ledger, LedgerResult};
 
 pub use fen_book::agreement::command::{
-    AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder, Correction,
+    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOrder, Correction,
 };
 pub use fen_book::agreement::lending::DecidedLoan;
 pub use fen_book::agreement::status::AgreementStatus;
@@ -35,9 +35,11 @@ pub use fen_book::customer::{Customer, CustomerRecord};
 pub use fen_book::deposit::product::{Charges, DepositProduct};
 pub use fen_book::deposit::sweep::Sweep;
 pub use fen_book::deposit::view::DepositView;
-pub use fen_book::purpose::register::{AccountRestrictions, Held};
+pub use fen_book::purpose::register::{AccountHold, AccountRestrictions};
 pub use fen_book::purpose::rule::SpendingRule;
-pub use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+pub use fen_book::receivables::order::{
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+};
 pub use fen_book::receivables::status::ReceivableStatus;
 pub use fen_book::receivables::view::{AssignmentView, Holding, ReceivableView};
 pub use fen_deposits::{
@@ -71,7 +73,7 @@ impl Ledger {
     pub fn lookup_rules(&self, accounts: &[AccountId]) -> LedgerResult<Vec<Option<AccountRules>>> {
         let accounts = accounts.to_vec();
         self.look(move |book| {
-            let entries = accounts.iter().map(|account| book.agreed_on(*account));
+            let entries = accounts.iter().map(|account| book.restrictions_and_customer(*account));
             entries
                 .map(|entries| entries.map(|(standing, customer)| AccountRules { standing, customer }))
                 .collect()
@@ -100,6 +102,7 @@ impl Ledger {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    AccountRestrictions as Standing, AgreementAction as AgreementAct, AssignmentView as HandoverView,
-    ReceivableAction as ReceivableAct,
+    AGREEMENT_OPERATIONS_MAX as AGREEMENT_ORDERS_MAX, AccountHold as Held, AccountRestrictions as Standing,
+    AgreementAction as AgreementAct, AssignmentView as HandoverView, LatePaymentTerms as LateTerms,
+    ReceivableAction as ReceivableAct, ReceivableAssignment as Passing,
 };

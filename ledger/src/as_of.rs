@@ -8,7 +8,7 @@
 //! read, and any chunk sealed in the meantime is read before the result is built.
 
 use crate::error::{LedgerError, LedgerResult, error_message};
-use crate::past::Past;
+use crate::past::HistorySource;
 use crate::statement::{PeriodBound, bound_at_timestamp};
 use fen_book::accounts::account_without_internal_fields;
 use fen_book::{Account, AccountSlot, Book, BusinessDate, RecordNumber, Timestamp};
@@ -53,7 +53,7 @@ impl AsOf<'_> {
 /// Returns the last timestamp of a day, or the maximum for today and future days.
 fn last_timestamp_of_day(book: &Book, date: BusinessDate) -> Timestamp {
     let day = Day::from_number(date.get()).unwrap_or(Day::MAX);
-    book.loans().days().close_of(day, book.clock()).unwrap_or(Timestamp::MAX)
+    book.loans().days().closing_timestamp(day, book.clock()).unwrap_or(Timestamp::MAX)
 }
 
 fn next_timestamp(close: Timestamp) -> Timestamp {
@@ -78,7 +78,7 @@ fn segment_of_record(number: RecordNumber) -> u32 {
 /// Returns [`LedgerError::Stopped`], or [`LedgerError::Damaged`] if a segment from that date on cannot be
 /// read.
 pub fn read_as_of<T: Send + 'static>(
-    history: &impl Past,
+    history: &impl HistorySource,
     date: BusinessDate,
     reader: impl Fn(&AsOf<'_>) -> T + Send + Sync + 'static,
 ) -> LedgerResult<T> {
@@ -132,7 +132,7 @@ pub fn read_as_of<T: Send + 'static>(
 ///
 /// # Errors
 /// See [`read_as_of`].
-pub fn accounts_as_of(history: &impl Past, date: BusinessDate) -> LedgerResult<Vec<Account>> {
+pub fn accounts_as_of(history: &impl HistorySource, date: BusinessDate) -> LedgerResult<Vec<Account>> {
     read_as_of(history, date, |as_of| as_of.accounts().collect())
 }
 

@@ -6,7 +6,7 @@
 
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::stop::{StopReason, catch_panic};
-use crate::{Body, Coming, Ledger};
+use crate::{Body, Ledger, ReplyFuture};
 use crossbeam_channel::{Receiver, Sender, unbounded};
 use fen_book::Reply;
 use std::sync::Arc;
@@ -75,7 +75,7 @@ impl Ledger {
     pub fn spawn_query<T: Send + 'static>(
         self: &Arc<Self>,
         query_fn: impl FnOnce(&Self) -> LedgerResult<T> + Send + 'static,
-    ) -> Coming<T> {
+    ) -> ReplyFuture<T> {
         let (reply, response) = oneshot::async_channel();
         let (ledger, stop) = (Arc::clone(self), StopReason::default());
         let submitted = self.query_threads.submit(Box::new(move || {
@@ -88,7 +88,7 @@ impl Ledger {
         if let Err(error) = submitted {
             stop.record(error);
         }
-        Coming { receiver: response, stop }
+        ReplyFuture { receiver: response, stop }
     }
 }
 
@@ -140,7 +140,7 @@ impl AsyncLedger {
     pub fn spawn_query<T: Send + 'static>(
         &self,
         query_fn: impl FnOnce(&Ledger) -> LedgerResult<T> + Send + 'static,
-    ) -> Coming<T> {
+    ) -> ReplyFuture<T> {
         self.0.spawn_query(query_fn)
     }
 }

@@ -201,7 +201,7 @@ impl BalanceRecount {
                     .for_each(|touch| self.resume_from_opening_balances(touch.slot, touch.opening));
             }
             for record in &chunk.records {
-                self.process_record(record, |id| book.accounts().any_slot_of(id));
+                self.process_record(record, |id| book.accounts().slot_including_unserved(id));
             }
         }
         for message in book
@@ -293,7 +293,7 @@ impl BalanceRecount {
             plus(&mut self.balances_mut(debit).debits_pending, record.amount)?;
             return plus(&mut self.balances_mut(credit).credits_pending, record.amount);
         }
-        if !record.ended_id().is_zero() {
+        if !record.ended_pending_id().is_zero() {
             let Some(reserved) = self.open.remove(&record.pending_id) else {
                 if self.lost.is_empty() {
                     return Err(RecountError::UnknownReservation);

@@ -2,7 +2,7 @@
 
 use crate::error::{LedgerError, LedgerResult};
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::callers::NAME_MAX;
+use fen_book::callers::CALLER_NAME_BYTES_MAX;
 use fen_book::loan::command::LoanCommand;
 use fen_book::payment_files::BatchOrder;
 use fen_book::{Account, AccountOpening, Behaviour, ChainEnd, Command, LimitChange, Transfer};
@@ -78,9 +78,10 @@ impl Body {
                 "this release supports behaviour versions up to {}, not {version}",
                 Behaviour::NEWEST
             )),
-            Body::Caller(name) if name.len() > NAME_MAX => {
-                Err(format!("a caller name may have at most {NAME_MAX} bytes, not {}", name.len()))
-            }
+            Body::Caller(name) if name.len() > CALLER_NAME_BYTES_MAX => Err(format!(
+                "a caller name may have at most {CALLER_NAME_BYTES_MAX} bytes, not {}",
+                name.len()
+            )),
             Body::Accounts(_)
             | Body::Transfers(_)
             | Body::TransfersWithBalances(_)

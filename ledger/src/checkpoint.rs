@@ -3,7 +3,7 @@
 
 use crate::error::{LedgerError, error_message};
 use crate::notification::ApplyNotification;
-use crate::shard::{CheckpointHeader, OTHER_TABLES};
+use crate::shard::{CheckpointHeader, FIRST_NON_BOOK_TABLE};
 use crossbeam_channel::{Receiver, Sender};
 use fen_book::Behaviour;
 use fen_book::snapshot::{Table, TablePage};
@@ -90,8 +90,8 @@ pub fn write_keeping_unchanged_pages(
     disk_space: &DiskSpace,
 ) -> Result<bool, CheckpointError> {
     let is_replaced = |id: &PageId| {
-        (id.table >= OTHER_TABLES && !is_unchanged(*id))
-            || Table::OF_OPEN_CHUNK.iter().any(|table| table.number() == id.table)
+        (id.table >= FIRST_NON_BOOK_TABLE && !is_unchanged(*id))
+            || Table::REWRITTEN_BY_EVERY_CHECKPOINT.iter().any(|table| table.number() == id.table)
     };
     let mut stale_pages: BTreeSet<PageId> =
         store.current().pages().map(|(id, _)| id).filter(is_replaced).collect();

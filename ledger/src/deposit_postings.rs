@@ -9,7 +9,9 @@ use fen_book::microfinance::{
     TAKINGS_REPAYMENT_CODE, TAKINGS_SHARE_CODE, TAKINGS_WRITE_OFF_CODE,
 };
 use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
-use fen_book::receivables::{DISCOUNT_CODE, DUE_CODE, RECOURSE_CODE, SALE_CODE, is_discount_income};
+use fen_book::receivables::{
+    CLAIM_DUE_PAYMENT_CODE, DISCOUNT_CODE, RECOURSE_CODE, SALE_CODE, is_discount_income,
+};
 use fen_book::{AccountId, Transfer};
 
 /// The descriptions of the bank's own postings, by transfer code.
@@ -43,7 +45,7 @@ pub fn deposit_posting(transfer: &Transfer) -> Option<&'static str> {
 pub fn receivable_posting(transfer: &Transfer) -> Option<&'static str> {
     match transfer.code.get() {
         _ if transfer.user_data_128 == 0 => None,
-        DUE_CODE => Some("paid"),
+        CLAIM_DUE_PAYMENT_CODE => Some("paid"),
         SALE_CODE => Some("sold"),
         RECOURSE_CODE => Some("paid with recourse"),
         _ => None,

@@ -10,7 +10,7 @@
 //! reserved. Tested in `ledger/tests/export.rs` and, with external tools, by `ops/export/check`.
 
 use crate::error::{LedgerError, LedgerResult, error_message};
-use crate::past::Past;
+use crate::past::HistorySource;
 use crate::proof::UnsealedRecords;
 use crate::statement::{Period, period_timestamp_range};
 use fen_book::loan::bank_days::BankDays;
@@ -95,7 +95,7 @@ pub struct ExportLine {
 /// # Errors
 /// Returns [`LedgerError::Stopped`] if the ledger has stopped. The iterator reports a corrupt part as an
 /// error at its position.
-pub fn export<P: Past>(history: &P, request: ExportRequest) -> LedgerResult<Export<'_>> {
+pub fn export<P: HistorySource>(history: &P, request: ExportRequest) -> LedgerResult<Export<'_>> {
     let period = request.period;
     let (start, tail) =
         history.look(move |book| (ExportStart::for_period(book, &period), UnsealedRecords::of(book)))?;
@@ -137,7 +137,7 @@ pub struct ExportPage {
 /// # Errors
 /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
 pub fn page(
-    history: &impl Past,
+    history: &impl HistorySource,
     request: &ExportRequest,
     page_request: ExportPageRequest,
 ) -> LedgerResult<ExportPage> {
@@ -306,7 +306,7 @@ impl Iterator for Export<'_> {
             }
             let booked_on = self.days.day_of(record.timestamp);
             let explicit_value_dates = self.explicit_value_dates.get(&record.id).copied();
-            let value_on = explicit_value_dates.unwrap_or_else(|| self.days.value_day_of(&record));
+            let value_on = explicit_value_dates.unwrap_or_else(|| self.days.value_date_of(&record));
             let line = ExportLine { number, record, booked_on, value_on };
             if self.matches_filter(&line) {
                 return Some(Ok(line));

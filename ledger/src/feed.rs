@@ -21,8 +21,8 @@
 //! that a loan has in addition to its product's are stored with the loan. Tested in `ledger/tests/history`.
 
 use crate::error::{LedgerError, LedgerResult, error_message};
-use crate::past::Past;
-use fen_book::loan::control::product_bits;
+use crate::past::HistorySource;
+use fen_book::loan::control::control_account_product_bits;
 use fen_book::loan::product::ProductId;
 use fen_book::non_money::{NON_MONEY_RECORDS_MAX, NonMoneyReadStep, NonMoneyReader, NonMoneyRecord};
 use fen_book::{
@@ -165,7 +165,7 @@ impl FeedRequest {
 /// Returns whether an account is one of a product's control accounts.
 fn is_control_account_of(product: ProductId, id: AccountId) -> bool {
     let lower = id.get() & u128::from(u64::MAX);
-    id.get() >> 64 == u128::from(u64::MAX) && lower >> 8 == u128::from(product_bits(product))
+    id.get() >> 64 == u128::from(u64::MAX) && lower >> 8 == u128::from(control_account_product_bits(product))
 }
 
 fn record_to_change(record: Transfer) -> Change {
@@ -338,7 +338,7 @@ impl FeedPageBuilder {
 
     /// Reports a partially read non-money record as a gap, because the rest of it is missing.
     fn report_partial_record_as_gap(&mut self) {
-        if self.non_money_records.is_within() {
+        if self.non_money_records.is_mid_record() {
             self.non_money_records.discard_partial();
             self.report_orphan_parts_as_gap(self.non_money_from.records..self.output.next.records);
         }
@@ -434,7 +434,7 @@ fn finish(
     let begin = page.output.next.records;
     let is_complete =
         reached && (begin..).zip(tail_page.tail).all(|(number, record)| page.push_record(number, record));
-    if page.non_money_records.is_within() {
+    if page.non_money_records.is_mid_record() {
         // The tail excerpt ended inside the record, so the next page starts with it.
         page.output.next = page.non_money_from;
     }
@@ -451,7 +451,7 @@ fn finish(
 /// # Errors
 /// Returns [`LedgerError::Stopped`], or [`LedgerError::Cursor`] if the position is from another ledger or
 /// shard.
-pub fn page(past: &impl Past, request: &FeedRequest) -> LedgerResult<FeedPage> {
+pub fn page(past: &impl HistorySource, request: &FeedRequest) -> LedgerResult<FeedPage> {
     let from = request.from;
     let tail_page = past.look(move |book| read_tail_page(book, &from))?;
     finish(past.journal(), tail_page, request)

@@ -3,7 +3,7 @@
 
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::lookup::sealed_transfers;
-use crate::past::Past;
+use crate::past::HistorySource;
 use fen_book::{
     AccountFilter, AccountFlags, AccountSlot, BalanceLine, Book, QueryFilter, RecordNumber, Transfer,
     TransferId,
@@ -122,7 +122,7 @@ pub fn tail_query(book: &Book, filter: &QueryFilter) -> (Vec<Transfer>, RecordNu
 ///
 /// # Errors
 /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
-pub fn query(past: &impl Past, filter: &QueryFilter) -> LedgerResult<Vec<Transfer>> {
+pub fn query(past: &impl HistorySource, filter: &QueryFilter) -> LedgerResult<Vec<Transfer>> {
     let query_filter = *filter;
     let tail = past.look(move |book| tail_query(book, &query_filter))?;
     match past.journal() {
@@ -153,12 +153,12 @@ pub fn query_transfers(
 ///
 /// # Errors
 /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
-pub fn lookup(past: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec<Option<Transfer>>> {
+pub fn lookup(past: &impl HistorySource, ids: &[TransferId]) -> LedgerResult<Vec<Option<Transfer>>> {
     let owned_ids = ids.to_vec();
     let tail = past.look(move |book| tail_lookup(book, &owned_ids))?;
     match past.journal() {
         Some(journal) => lookup_transfers(journal, ids, tail),
-        None => Ok(only_transfers(tail)),
+        None => Ok(without_rejected_ids(tail)),
     }
 }
 
@@ -181,10 +181,14 @@ pub fn lookup_transfers(
             entry.get_or_insert(sealed.record);
         }
     }
-    Ok(only_transfers(found))
+    Ok(without_rejected_ids(found))
 }
 
 /// Filters out burned ids.
-pub fn only_transfers(found: Vec<Option<Transfer>>) -> Vec<Option<Transfer>> {
+pub fn without_rejected_ids(found: Vec<Option<Transfer>>) -> Vec<Option<Transfer>> {
     found.into_iter().map(|record| record.filter(Transfer::is_transfer)).collect()
 }
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::without_rejected_ids as only_transfers;

@@ -11,14 +11,16 @@ mod requests;
 
 pub use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
 pub use fen_book::loan::classes::Classes;
-pub use fen_book::loan::command::{LoanCommand, LoanReply, ORDERS_MAX};
+pub use fen_book::loan::command::{LOAN_OPERATIONS_MAX, LoanCommand, LoanReply};
 pub use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 pub use fen_book::loan::day_end::DayEndReply;
 pub use fen_book::loan::event::{ChargeKind, EventId, WaivedDebtKind};
 pub use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 pub use fen_book::loan::holidays::{Holidays, Roll};
 pub use fen_book::loan::money::{MONEY_MAX, Money};
-pub use fen_book::loan::order::{DUE, Facts, LoanAction, LoanId, LoanOrder, Opening, Reschedule};
+pub use fen_book::loan::order::{
+    ALL_AMOUNTS_DUE, LoanAction, LoanId, LoanOrder, Opening, OriginationData, Reschedule,
+};
 pub use fen_book::loan::pricing::{FloatingRate, Points, ProductPricingRules, Repricing};
 pub use fen_book::loan::product::{Band, Funder, Limits, LineKind, Product, ProductId, SpecifiedTerms};
 pub use fen_book::loan::product_status::ProductStatus;
@@ -34,4 +36,7 @@ pub use requests::{LendingError, LoanNumber, LoanRequest, NewLoan, ProductNumber
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{LoanAction as LoanAct, SpecifiedTerms as StatedTerms};
+pub use self::{
+    ALL_AMOUNTS_DUE as DUE, LOAN_OPERATIONS_MAX as ORDERS_MAX, LoanAction as LoanAct,
+    OriginationData as Facts, SpecifiedTerms as StatedTerms,
+};

@@ -136,7 +136,7 @@ use fen_store::disk::{Disk, RealDisk};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-pub use actor::{Actor, LOCAL};
+pub use actor::{Actor, LOCAL_CALLER_NAME};
 pub use async_ledger::AsyncLedger;
 pub use audit::Audit;
 pub use body::Body;
@@ -148,7 +148,7 @@ pub use feed::{Change, FeedPage, FeedPosition, FeedRequest};
 pub use fen_book::loan::command::{LoanCommand, LoanReply};
 pub use fen_book::loan::order::LoanId;
 pub use fen_book::loan::view::LoanView;
-pub use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, Instructions, Which};
+pub use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, InstructionFilter, Instructions};
 pub use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountOpening, Amount, BalanceLine, Balances,
     BusinessDate, ChainEnd, ChainOutcome, Code, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX,
@@ -163,9 +163,9 @@ pub use search::{AccountSearch, FoundTransfers, TransferSearch};
 #[doc(inline)]
 pub use skipped::SkippedCommand;
 pub use statement::{Period, Statement, StatementLine, StatementQuery};
-pub use ticket::{Coming, Ticket};
+pub use ticket::{ReplyFuture, Ticket};
 pub use totals::{LedgerTotals, Total};
-pub use turnover::{Split, Turnover, TurnoverQuery, Turnovers};
+pub use turnover::{Turnover, TurnoverGranularity, TurnoverQuery, Turnovers};
 
 // Used by the cluster and the tools, which run the engine's parts on their own threads.
 #[doc(hidden)]
@@ -393,8 +393,9 @@ impl Ledger {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    AuditPosition as AuditPlace, FeedRequest as FeedAsked, LedgerError as Fault, LedgerResult as Answer,
-    MalformedEntry as UnreadableEntry, RejectedEvents as Refused, SkippedCommand as PassedOver,
-    StatementQuery as StatementAsked, TIMESTAMP_MAX as STAMP_MAX, Timestamp as Stamp,
-    TurnoverQuery as TurnoverAsked, skipped as passed_over,
+    AuditPosition as AuditPlace, FeedRequest as FeedAsked, InstructionFilter as Which,
+    LOCAL_CALLER_NAME as LOCAL, LedgerError as Fault, LedgerResult as Answer,
+    MalformedEntry as UnreadableEntry, RejectedEvents as Refused, ReplyFuture as Coming,
+    SkippedCommand as PassedOver, StatementQuery as StatementAsked, TIMESTAMP_MAX as STAMP_MAX,
+    Timestamp as Stamp, TurnoverGranularity as Split, TurnoverQuery as TurnoverAsked, skipped as passed_over,
 };

@@ -3,7 +3,7 @@
 use crate::cursor::Direction;
 use crate::error::LedgerResult;
 use crate::history;
-use crate::past::Past;
+use crate::past::HistorySource;
 use crate::statement::LINES_MAX;
 use fen_book::loan::codes::{DAY_END_CODE, EVENT_CODE};
 use fen_book::loan::control::Role;
@@ -72,7 +72,7 @@ pub fn control_role(id: AccountId) -> Option<&'static str> {
 /// # Errors
 /// Returns [`LedgerError::Stopped`](crate::LedgerError::Stopped) or [`LedgerError::Damaged`](crate::LedgerError::Damaged).
 pub fn loan_postings(
-    past: &impl Past,
+    past: &impl HistorySource,
     loan: LoanId,
     direction: Direction,
     limit: u32,

@@ -14,7 +14,7 @@
 
 use crate::apply::ReadRequest;
 use crate::error::{LedgerError, LedgerResult};
-use crate::past::Past;
+use crate::past::HistorySource;
 use crate::stop::StopReason;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 use fen_book::{Account, AccountId, AccountSlot, Book, QueryFilter, RecordNumber};
@@ -72,7 +72,7 @@ fn account_count(book: &Book) -> u32 {
     u32::try_from(book.accounts().len()).unwrap_or(u32::MAX)
 }
 
-impl<P: Past> IndexSource for CustomerIndexSource<'_, P> {
+impl<P: HistorySource> IndexSource for CustomerIndexSource<'_, P> {
     type Error = LedgerError;
 
     fn unit_count(&self) -> LedgerResult<u32> {
@@ -114,7 +114,7 @@ impl<P: Past> IndexSource for CustomerIndexSource<'_, P> {
 /// # Errors
 /// Returns an [`IndexUpdateError`]. The call can be retried after any error.
 pub fn feed(
-    past: &impl Past,
+    past: &impl HistorySource,
     lookup: &Lookup,
     should_continue: &dyn Fn() -> bool,
 ) -> Result<(), IndexUpdateError> {
@@ -133,7 +133,7 @@ pub(crate) struct IndexerThread {
     pub(crate) stop: StopReason,
 }
 
-impl Past for IndexerThread {
+impl HistorySource for IndexerThread {
     fn look<T: Send + 'static>(&self, look: impl FnOnce(&Book) -> T + Send + 'static) -> LedgerResult<T> {
         let (reply, receiver) = bounded(1);
         let read: ReadRequest = Box::new(move |shard| {
@@ -318,7 +318,7 @@ impl Iterator for SealedTransferIter<'_> {
 ///
 /// # Errors
 /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-pub fn accounts_of(past: &impl Past, customer: u64) -> LedgerResult<Vec<Account>> {
+pub fn accounts_of(past: &impl HistorySource, customer: u64) -> LedgerResult<Vec<Account>> {
     let mut positions: Vec<u64> = Vec::new();
     let mut indexed_position_count = 0;
     let found = past.lookup().map(|lookup| lookup.find(IndexKind::Customer, u128::from(customer), false));

@@ -13,7 +13,7 @@ pub(crate) struct MemoryBackend {
 impl MemoryBackend {
     pub(crate) fn new(start: Timestamp) -> Self {
         let mut book = Book::new();
-        book.set_behaviour(Behaviour::NEWEST);
+        book.set_behaviour_version(Behaviour::NEWEST);
         Self { book, clock: start }
     }
 

@@ -3,7 +3,7 @@
 //! [`Ledger::apply_microfinance`] applies one operation. Sales are ordinary transfers.
 
 use crate::agreements::{AgreementAction, AgreementCommand, AgreementOrder, AgreementStatus};
-use crate::past::Past as _;
+use crate::past::HistorySource as _;
 use crate::{AccountId, BusinessDate, Ledger, LedgerResult};
 use fen_book::Outcome;
 

@@ -1,7 +1,7 @@
 //! The two capabilities that every history query needs, for both embedded ledgers and shards.
 //!
 //! A query reads the book between two commands, then reads the journal on the caller's thread. [`Ledger`]
-//! works this way, and so does a cluster shard: it implements [`Past`], and the functions in
+//! works this way, and so does a cluster shard: it implements [`HistorySource`], and the functions in
 //! [`statement`](crate::statement), [`turnover`](crate::turnover), [`search`](crate::search),
 //! [`feed`](crate::feed), [`as_of`](crate::as_of) and [`export`](crate::export) run queries against it.
 //!
@@ -15,7 +15,7 @@ use fen_lookup::Lookup;
 use fen_store::journal::Journal;
 
 /// A source for history queries. See the module documentation.
-pub trait Past {
+pub trait HistorySource {
     /// Runs a closure on the book between two commands.
     ///
     /// # Errors
@@ -32,7 +32,7 @@ pub trait Past {
     }
 }
 
-impl Past for Ledger {
+impl HistorySource for Ledger {
     fn look<T: Send + 'static>(&self, reader: impl FnOnce(&Book) -> T + Send + 'static) -> LedgerResult<T> {
         match &self.backend {
             Backend::Memory(memory) => Ok(reader(&lock_and_expire(memory)?.book)),
@@ -54,3 +54,7 @@ impl Past for Ledger {
         }
     }
 }
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::HistorySource as Past;

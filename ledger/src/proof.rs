@@ -14,9 +14,9 @@
 
 use crate::digest::compute_book_digest;
 use crate::error::{LedgerError, LedgerResult, error_message};
-use crate::past::Past;
+use crate::past::HistorySource;
 use crate::totals::LedgerTotals;
-use fen_book::non_money::{AGREEMENT_CODE, Applied, CALLER_CODE, last_in};
+use fen_book::non_money::{AGREEMENT_CODE, Applied, CALLER_CODE, trailing_non_money_record};
 use fen_book::{
     AccountSlot, Book, BusinessDate, CHUNK_RECORDS, Chunk, RecordNumber, Timestamp, Transfer, TransferFlags,
     TransferId,
@@ -36,7 +36,7 @@ const CACHED_MERKLE_TREES_MAX: usize = 2;
 
 /// The data that a history head includes in addition to the tree's size and root.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Content {
+pub enum HistoryHeadContent {
     /// Totals by ledger.
     Totals,
     /// Totals, and the hash of the entire ledger state, which requires reading every account and loan.
@@ -80,11 +80,11 @@ struct HistoryHeadFields {
 }
 
 impl HistoryHeadFields {
-    fn from_book(book: &Book, sealed: &[[u8; 32]], content: Content) -> Self {
+    fn from_book(book: &Book, sealed: &[[u8; 32]], content: HistoryHeadContent) -> Self {
         Self {
             business_date: book.loans().business_date(),
             clock: book.clock(),
-            books: (content == Content::TotalsAndBooks).then(|| compute_book_digest(book, sealed)),
+            books: (content == HistoryHeadContent::TotalsAndBooks).then(|| compute_book_digest(book, sealed)),
             ledgers: totals_by_ledger(book),
         }
     }
@@ -107,17 +107,21 @@ impl HistoryHeadFields {
 ///
 /// # Errors
 /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-pub fn record_tree<P: Past>(past: &P) -> LedgerResult<RecordTree<'_>> {
+pub fn record_tree<P: HistorySource>(past: &P) -> LedgerResult<RecordTree<'_>> {
     let tail = past.look(UnsealedRecords::of)?;
     Ok(RecordTree::new(past.journal(), tail))
 }
 
 /// Returns the current head for a digest. `identity` is that of the data directory. With
-/// [`Content::TotalsAndBooks`], the head includes the digest of the entire ledger state.
+/// [`HistoryHeadContent::TotalsAndBooks`], the head includes the digest of the entire ledger state.
 ///
 /// # Errors
 /// Returns [`LedgerError::Stopped`] if the ledger has stopped, or [`LedgerError::Damaged`] if a segment cannot be read.
-pub fn history_head(past: &impl Past, identity: u64, content: Content) -> LedgerResult<HistoryHead> {
+pub fn history_head(
+    past: &impl HistorySource,
+    identity: u64,
+    content: HistoryHeadContent,
+) -> LedgerResult<HistoryHead> {
     loop {
         let sealed_chunks = past.journal().map_or(0, Journal::sealed_chunk_count);
         let sealed = past.journal().map(Journal::segment_hashes).unwrap_or_default();
@@ -210,8 +214,8 @@ fn first_record_of(chunk: u32) -> u64 {
 
 /// Returns the id of the command stored in a non-money record.
 fn command_id_in_records(records: &[Transfer]) -> Option<u128> {
-    match last_in(records)?.applied() {
-        Ok(Applied::Agreements(command)) => command.order_id(),
+    match trailing_non_money_record(records)?.applied() {
+        Ok(Applied::Agreements(command)) => command.command_id(),
         Ok(
             Applied::Limit(_)
             | Applied::Loans(_)
@@ -277,11 +281,11 @@ impl<'a> RecordTree<'a> {
     }
 
     /// Finds the records of a non-money command by its client-assigned
-    /// [id](fen_book::agreement::command::AgreementCommand::order_id). Scans all of history, newest first.
+    /// [id](fen_book::agreement::command::AgreementCommand::command_id). Scans all of history, newest first.
     ///
     /// # Errors
     /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
-    pub fn find_order(&self, id: u128) -> LedgerResult<Option<Range<u64>>> {
+    pub fn find_command_records(&self, id: u128) -> LedgerResult<Option<Range<u64>>> {
         // In a backward scan, a record's continuation parts come before its head.
         let mut parts: Vec<Transfer> = Vec::new();
         for (number, record) in (0..self.size()).rev().zip(self.records_before(self.size())) {
@@ -452,3 +456,7 @@ impl Subtrees for RecordTree<'_> {
             .expect("a complete tree contains all of its subtrees"))
     }
 }
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::HistoryHeadContent as Content;

@@ -1,14 +1,14 @@
 //! The read-only methods of [`Ledger`]: lookups, statements, searches, the change feed and exports.
 
-use crate::past::Past as _;
+use crate::past::HistorySource as _;
 use crate::{
-    AccountSearch, Backend, Direction, FeedPage, FeedRequest, FoundTransfers, LOCAL, Ledger, LedgerResult,
-    Period, Statement, StatementQuery, TransferSearch, TurnoverQuery, Turnovers, actor, as_of, export, feed,
-    history, loan_postings, lock_and_expire, search, statement, turnover,
+    AccountSearch, Backend, Direction, FeedPage, FeedRequest, FoundTransfers, LOCAL_CALLER_NAME, Ledger,
+    LedgerResult, Period, Statement, StatementQuery, TransferSearch, TurnoverQuery, Turnovers, actor, as_of,
+    export, feed, history, loan_postings, lock_and_expire, search, statement, turnover,
 };
 use fen_book::loan::order::LoanId;
 use fen_book::loan::view::LoanView;
-use fen_book::payment_files::{BatchEntry, Instructions, Which};
+use fen_book::payment_files::{BatchEntry, InstructionFilter, Instructions};
 use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, BusinessDate, Position, QueryFilter, Timestamp, Transfer,
     TransferId,
@@ -17,7 +17,7 @@ use fen_lookup::IndexKind;
 
 /// Replaces empty caller names with the name for the process that embeds the ledger.
 fn replace_empty_callers_with_local(names: Vec<Option<String>>) -> Vec<Option<String>> {
-    let local = |name: String| if name.is_empty() { LOCAL.to_owned() } else { name };
+    let local = |name: String| if name.is_empty() { LOCAL_CALLER_NAME.to_owned() } else { name };
     names.into_iter().map(|name| name.map(local)).collect()
 }
 
@@ -43,7 +43,7 @@ impl Ledger {
     ///
     /// # Errors
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
-    pub fn standing_instructions(&self, which: Which) -> LedgerResult<Instructions> {
+    pub fn standing_instructions(&self, which: InstructionFilter) -> LedgerResult<Instructions> {
         self.look(move |book| book.batches().standing_instructions().find(which))
     }
 
@@ -82,7 +82,7 @@ impl Ledger {
         let owned_ids = ids.to_vec();
         let tail = self.look(move |book| history::tail_lookup(book, &owned_ids))?;
         match &self.backend {
-            Backend::Memory(_) => Ok(history::only_transfers(tail)),
+            Backend::Memory(_) => Ok(history::without_rejected_ids(tail)),
             Backend::Durable(durable) => history::lookup_transfers(durable.journal(), ids, tail),
         }
     }

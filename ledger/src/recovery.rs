@@ -199,8 +199,8 @@ impl RecoveryStorage {
 enum ReplayError {
     #[error("entry {index} follows entry {applied}")]
     Gap { index: u64, applied: u64 },
-    /// [`Command::of_log`] rejected the entry. The reason is text, because that function's released signature returns
-    /// text.
+    /// [`Command::decode_log_entry`] rejected the entry. The reason is text, because that function's released
+    /// signature returns text.
     #[error("{reason}")]
     Undecodable { reason: String },
     #[error(transparent)]
@@ -253,8 +253,8 @@ impl<'a> LogReplay<'a> {
         if index != self.shard.applied().get() + 1 {
             return Err(ReplayError::Gap { index, applied: self.shard.applied().get() });
         }
-        let command =
-            Command::of_log(entry.kind, entry.body).map_err(|reason| ReplayError::Undecodable { reason })?;
+        let command = Command::decode_log_entry(entry.kind, entry.body)
+            .map_err(|reason| ReplayError::Undecodable { reason })?;
         if let Command::Unreadable { kind, body } = command {
             let reason = Command::decode(kind, body).err().unwrap_or_default();
             self.malformed.push(MalformedEntry { index, kind, reason });

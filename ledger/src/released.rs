@@ -2,14 +2,15 @@
 
 #![allow(missing_docs, reason = "each is an alias of the item that it names")]
 
+use crate::proof::RecordTree;
 use crate::search::Bounds;
 use crate::shard::{Repairer, Shard};
 use crate::{
-    AccountSearch, AsyncLedger, AuditPosition, Body, Coming, Cursor, Direction, FeedPosition, Ledger,
-    LedgerError, LedgerResult, SealedAudit, SkippedCommand, StatementLine, TransferSearch,
+    AccountSearch, AsyncLedger, AuditPosition, Body, Cursor, Direction, FeedPosition, Ledger, LedgerError,
+    LedgerResult, ReplyFuture, SealedAudit, SkippedCommand, StatementLine, TransferSearch,
 };
 use fen_book::home::Slots;
-use fen_book::payment_files::{Instructions, Which};
+use fen_book::payment_files::{InstructionFilter, Instructions};
 use fen_book::purpose::{PaymentStep, RemotePayee};
 use fen_book::{
     Account, AccountId, Behaviour, BusinessDate, DayEndItem, RecordNumber, Reply, Side, Timestamp, Transfer,
@@ -18,6 +19,7 @@ use fen_book::{
 use fen_store::checkpoint::{PageStore, PageVisitor};
 use fen_store::journal::Journal;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 #[doc(hidden)]
@@ -25,7 +27,7 @@ impl Ledger {
     pub fn ask<T: Send + 'static>(
         self: &Arc<Self>,
         query_fn: impl FnOnce(&Self) -> LedgerResult<T> + Send + 'static,
-    ) -> Coming<T> {
+    ) -> ReplyFuture<T> {
         self.spawn_query(query_fn)
     }
 
@@ -33,7 +35,7 @@ impl Ledger {
         self.requested_by(ids)
     }
 
-    pub fn standing(&self, which: Which) -> LedgerResult<Instructions> {
+    pub fn standing(&self, which: InstructionFilter) -> LedgerResult<Instructions> {
         self.standing_instructions(which)
     }
 
@@ -73,7 +75,7 @@ impl Shard {
     }
 
     pub fn behave(&mut self, version: Behaviour) {
-        self.set_behaviour(version);
+        self.set_behaviour_version(version);
     }
 
     pub fn pays_elsewhere(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
@@ -107,6 +109,14 @@ impl Shard {
     ) -> LedgerResult<Self> {
         Self::restore_with_other_tables(store, journal, others)
     }
+
+    pub fn moves_between_shards(&mut self) {
+        self.allow_cross_shard_steps();
+    }
+
+    pub fn forget_sent(&mut self, payments: &[TransferId]) {
+        self.discard_moved_payments(payments);
+    }
 }
 
 #[doc(hidden)]
@@ -114,7 +124,7 @@ impl AsyncLedger {
     pub fn ask<T: Send + 'static>(
         &self,
         query_fn: impl FnOnce(&Ledger) -> LedgerResult<T> + Send + 'static,
-    ) -> Coming<T> {
+    ) -> ReplyFuture<T> {
         self.spawn_query(query_fn)
     }
 
@@ -177,5 +187,12 @@ impl AccountSearch {
 
     pub fn finds_balances(&self, account: &Account) -> bool {
         self.matches_balances(account)
+    }
+}
+
+#[doc(hidden)]
+impl RecordTree<'_> {
+    pub fn find_order(&self, id: u128) -> LedgerResult<Option<Range<u64>>> {
+        self.find_command_records(id)
     }
 }

@@ -5,7 +5,7 @@
 use crate::Ledger;
 use crate::as_of::read_as_of;
 use crate::error::LedgerResult;
-use crate::past::Past;
+use crate::past::HistorySource;
 use crate::totals::Total;
 use fen_book::clearing::is_clearing;
 use fen_book::loan::codes::CONTROL_CODE;
@@ -13,7 +13,7 @@ use fen_book::loan::control::Role;
 use fen_book::{Account, Book, BusinessDate, Timestamp};
 use std::collections::BTreeMap;
 
-pub use fen_book::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice, Vintage};
+pub use fen_book::loan::portfolio::{AGEING_BUCKETS, Portfolio, ProductPortfolio, Slice, Vintage};
 
 /// One line of a trial balance: the accounts with one code in one ledger.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -123,7 +123,10 @@ pub fn day_end_status(book: &Book) -> DayEndStatus {
 ///
 /// # Errors
 /// Returns the same errors as that method.
-pub fn trial_balance_as_of(history: &impl Past, date: BusinessDate) -> LedgerResult<Vec<TrialBalanceLine>> {
+pub fn trial_balance_as_of(
+    history: &impl HistorySource,
+    date: BusinessDate,
+) -> LedgerResult<Vec<TrialBalanceLine>> {
     read_as_of(history, date, |snapshot| snapshot.accounts().collect::<TrialBalance>().into_lines())
 }
 
@@ -179,3 +182,7 @@ impl FromIterator<Account> for TrialBalance {
         balance
     }
 }
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::AGEING_BUCKETS as AGEING;

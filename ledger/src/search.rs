@@ -9,12 +9,12 @@
 //! it with the period cut at the last returned timestamp; timestamps are unique. Corrupt parts of history are
 //! reported, and the rest is still returned.
 //!
-//! Limits: [`FOUND_MAX`] results per search. Tested in `ledger/tests/history`.
+//! Limits: [`SEARCH_LIMIT_MAX`] results per search. Tested in `ledger/tests/history`.
 
 use crate::cursor::Direction;
 use crate::error::{LedgerResult, dedup_messages, error_message};
 use crate::lookup::{accounts_of, customer_of, sealed_transfers};
-use crate::past::Past;
+use crate::past::HistorySource;
 use crate::statement::{LINES_MAX, Period, StatementQuery, period_timestamp_range, statement};
 use fen_book::clearing::to_submitted_transfer;
 use fen_book::{
@@ -25,7 +25,7 @@ use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 /// The maximum number of results of one search.
-pub const FOUND_MAX: u32 = 8_189;
+pub const SEARCH_LIMIT_MAX: u32 = 8_189;
 
 /// An inclusive range of a field's values. The default matches everything.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -122,7 +122,7 @@ pub struct TransferSearch {
     pub timestamp: Bounds<Timestamp>,
     /// The sort order.
     pub direction: Direction,
-    /// The maximum number of results, capped at [`FOUND_MAX`].
+    /// The maximum number of results, capped at [`SEARCH_LIMIT_MAX`].
     pub limit: u32,
 }
 
@@ -155,7 +155,7 @@ impl TransferSearch {
     }
 
     fn capped_limit(&self) -> u32 {
-        self.limit.min(FOUND_MAX)
+        self.limit.min(SEARCH_LIMIT_MAX)
     }
 
     fn has_reached_limit(&self, found: &[Transfer]) -> bool {
@@ -194,7 +194,7 @@ impl TransferSearch {
 
 /// The owners whose accounts are searched.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Holders {
+pub enum AccountOwnerFilter {
     /// All accounts.
     #[default]
     Anyone,
@@ -208,7 +208,7 @@ pub enum Holders {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AccountSearch {
     /// The kind of owner.
-    pub holders: Holders,
+    pub holders: AccountOwnerFilter,
     /// The account's id.
     pub id: Bounds<AccountId>,
     /// The customer number.
@@ -239,7 +239,7 @@ pub struct AccountSearch {
     pub timestamp: Bounds<Timestamp>,
     /// The sort order.
     pub direction: Direction,
-    /// The maximum number of results, capped at [`FOUND_MAX`].
+    /// The maximum number of results, capped at [`SEARCH_LIMIT_MAX`].
     pub limit: u32,
 }
 
@@ -247,9 +247,9 @@ impl AccountSearch {
     /// Returns whether an account matches.
     pub fn matches(&self, account: &Account) -> bool {
         let matches_holder = match self.holders {
-            Holders::Anyone => true,
-            Holders::Customers => customer_of(account.id).is_some(),
-            Holders::Bank => customer_of(account.id).is_none(),
+            AccountOwnerFilter::Anyone => true,
+            AccountOwnerFilter::Customers => customer_of(account.id).is_some(),
+            AccountOwnerFilter::Bank => customer_of(account.id).is_none(),
         };
         matches_holder
             && self.id.contains(&account.id)
@@ -275,7 +275,7 @@ impl AccountSearch {
     }
 
     fn scan(&self, book: &Book) -> Vec<Account> {
-        let limit = usize::try_from(self.limit.min(FOUND_MAX)).unwrap_or(usize::MAX);
+        let limit = usize::try_from(self.limit.min(SEARCH_LIMIT_MAX)).unwrap_or(usize::MAX);
         let account_at = |slot: u32| {
             fen_book::accounts::account_without_internal_fields(&book.accounts().read(AccountSlot::new(slot)))
         };
@@ -330,7 +330,10 @@ fn scan_unsealed_transfers(book: &Book, search: &TransferSearch) -> Vec<Transfer
 ///
 /// # Errors
 /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
-pub fn booked_in(history: &impl Past, period: Period) -> LedgerResult<Bounds<Timestamp>> {
+pub fn booking_timestamp_bounds(
+    history: &impl HistorySource,
+    period: Period,
+) -> LedgerResult<Bounds<Timestamp>> {
     let period = match period {
         Period::All => return Ok(Bounds::default()),
         Period::Valued { first, last } => Period::Booked { first, last },
@@ -344,14 +347,14 @@ pub fn booked_in(history: &impl Past, period: Period) -> LedgerResult<Bounds<Tim
 ///
 /// # Errors
 /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
-pub fn accounts(history: &impl Past, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
+pub fn accounts(history: &impl HistorySource, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
     if let Some(customer) = search.customer {
         let mut found = accounts_of(history, customer)?;
         found.retain(|account| search.matches(account));
         if search.direction.is_reversed() {
             found.reverse();
         }
-        found.truncate(usize::try_from(search.limit.min(FOUND_MAX)).unwrap_or(usize::MAX));
+        found.truncate(usize::try_from(search.limit.min(SEARCH_LIMIT_MAX)).unwrap_or(usize::MAX));
         return Ok(found);
     }
     let search = search.clone();
@@ -371,7 +374,7 @@ pub struct FoundTransfers {
 ///
 /// # Errors
 /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
-pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<FoundTransfers> {
+pub fn transfers(history: &impl HistorySource, search: &TransferSearch) -> LedgerResult<FoundTransfers> {
     if search.matches_nothing() {
         return Ok(FoundTransfers::default());
     }
@@ -408,7 +411,7 @@ pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<F
 
 /// Returns the entries of one account that match a search.
 fn search_account_entries(
-    history: &impl Past,
+    history: &impl HistorySource,
     account_id: AccountId,
     search: &TransferSearch,
 ) -> LedgerResult<FoundTransfers> {
@@ -428,3 +431,9 @@ fn search_account_entries(
     found.truncate(usize::try_from(search.capped_limit()).unwrap_or(usize::MAX));
     Ok(FoundTransfers { transfers: found, faults: dedup_messages(errors) })
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{
+    AccountOwnerFilter as Holders, SEARCH_LIMIT_MAX as FOUND_MAX, booking_timestamp_bounds as booked_in,
+};

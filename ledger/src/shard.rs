@@ -13,8 +13,8 @@ use fen_book::pages::LoadedPage;
 use fen_book::purpose::{PaymentStep, RemotePayee};
 use fen_book::snapshot::{Header, Restore, StoredIndexSource, Table, TablePage};
 use fen_book::{
-    AccountId, Behaviour, Book, Chunk, Command, DayEndTask, Named, Prefetch, QueryFilter, Reply, Side,
-    Timestamp, Transfer, TransferFlags, TransferId,
+    AccountId, Behaviour, Book, Chunk, Command, DayEndTask, Prefetch, QueryFilter, ReferencedKeys, Reply,
+    Side, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_store::checkpoint::{CheckpointError, CorruptionMarker, Generation, PageId, PageStore, PageVisitor};
 use fen_store::journal::{Journal, JournalError};
@@ -40,7 +40,7 @@ pub struct CheckpointHeader {
 
 /// The first checkpoint table number that is reserved for the shard's owner, such as a cluster node, rather than for
 /// the book.
-pub const OTHER_TABLES: u16 = 256;
+pub const FIRST_NON_BOOK_TABLE: u16 = 256;
 
 /// The layout version that this release writes.
 pub const CHECKPOINT_VERSION: u64 = 3;
@@ -48,9 +48,6 @@ pub const CHECKPOINT_VERSION: u64 = 3;
 /// A callback that replaces a corrupt segment with an intact copy, blocks until that is done, and returns
 /// whether it succeeded.
 pub type Repairer = Arc<dyn Fn(&JournalError) -> bool + Send + Sync>;
-
-/// The name of [`Repairer`] in release 0.1.0.
-pub type Mender = Repairer;
 
 /// The maximum number of history repairs for one command before it fails.
 const HISTORY_REPAIRS_MAX: usize = 8;
@@ -111,7 +108,7 @@ impl Shard {
         })
     }
 
-    /// Like [`Shard::restore`], for a checkpoint with additional tables numbered from [`OTHER_TABLES`]. Their
+    /// Like [`Shard::restore`], for a checkpoint with additional tables numbered from [`FIRST_NON_BOOK_TABLE`]. Their
     /// pages are passed to `others` in order.
     ///
     /// # Errors
@@ -167,7 +164,7 @@ impl Shard {
             restore.use_stored_indexes(indexes);
         }
         let mut visit = |id: PageId, page: LoadedPage<'_>| match page {
-            page if id.table < OTHER_TABLES => restore.loaded_page(id.table, id.page, page),
+            page if id.table < FIRST_NON_BOOK_TABLE => restore.loaded_page(id.table, id.page, page),
             LoadedPage::Plain(bytes) => Ok(others(id, bytes)?),
             LoadedPage::Columns(columns) => Ok(others(id, &columns.to_bytes())?),
         };
@@ -282,7 +279,7 @@ impl Shard {
         if self.journal.sealed_chunk_count() == 0 {
             return Ok(Prefetch::empty());
         }
-        let (mut referenced, mut repairs) = (Named::by(command), 0);
+        let (mut referenced, mut repairs) = (ReferencedKeys::by(command), 0);
         self.book.reversed_payments().for_each(|payment| referenced.add_reversed_payment(payment));
         self.book.sale_reversals(command).iter().for_each(|payment| referenced.add_reversal(payment));
         loop {
@@ -302,7 +299,7 @@ impl Shard {
 
     /// Loads the referenced records from the journal. During replay the journal is ahead of the book, so records that
     /// the book has not applied yet must not be prefetched.
-    fn prefetch_referenced(&self, referenced: &Named) -> Result<Prefetch, JournalError> {
+    fn prefetch_referenced(&self, referenced: &ReferencedKeys) -> Result<Prefetch, JournalError> {
         let mut prefetch = Prefetch::empty();
         let below = self.tail_start();
         let is_resolved = |id: &TransferId| self.book.pendings().get(*id).is_none();
@@ -369,12 +366,12 @@ impl Shard {
     /// Evicts a chunk that the journal has sealed.
     pub fn chunk_is_sealed(&mut self, number: u32) {
         assert!(self.journal.sealed_chunk_count() > number, "a chunk must be sealed before it is evicted");
-        self.book.forget_chunk(number);
+        self.book.evict_sealed_chunk(number);
     }
 
-    /// See [`Book::set_behaviour`].
-    pub fn set_behaviour(&mut self, version: Behaviour) {
-        self.book.set_behaviour(version);
+    /// See [`Book::set_behaviour_version`].
+    pub fn set_behaviour_version(&mut self, version: Behaviour) {
+        self.book.set_behaviour_version(version);
     }
 
     /// See [`Book::set_remote_payees`].
@@ -387,9 +384,9 @@ impl Shard {
         self.book.set_cross_shard_payment_steps(steps);
     }
 
-    /// See [`Book::moves_between_shards`].
-    pub fn moves_between_shards(&mut self) {
-        self.book.moves_between_shards();
+    /// See [`Book::allow_cross_shard_steps`].
+    pub fn allow_cross_shard_steps(&mut self) {
+        self.book.allow_cross_shard_steps();
     }
 
     /// See [`Book::mark_next_posts_as_from_client`].
@@ -407,10 +404,10 @@ impl Shard {
         self.book.set_remote_product_usage(product, usage);
     }
 
-    /// See [`Book::forget_sent`].
-    pub fn forget_sent(&mut self, payments: &[TransferId]) {
+    /// See [`Book::discard_moved_payment`].
+    pub fn discard_moved_payments(&mut self, payments: &[TransferId]) {
         for id in payments {
-            self.book.forget_sent(*id);
+            self.book.discard_moved_payment(*id);
         }
     }
 
@@ -504,3 +501,7 @@ pub fn touched_ids(chunk: &Chunk) -> Vec<AccountId> {
     assert!(ids.len() == chunk.touches.len(), "every opening balance belongs to a record, in order");
     ids
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{FIRST_NON_BOOK_TABLE as OTHER_TABLES, Repairer as Mender};

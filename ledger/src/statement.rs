@@ -16,7 +16,7 @@ mod by_value;
 
 use crate::cursor::{Cursor, Direction};
 use crate::error::{LedgerResult, dedup_messages, error_message};
-use crate::past::Past;
+use crate::past::HistorySource;
 use fen_book::{
     Account, AccountFilter, AccountId, AccountSlot, Balances, BankDays, Book, BusinessDate, Entry,
     RecordNumber, Timestamp, Transfer, TransferId,
@@ -158,7 +158,7 @@ fn business_date_to_day(date: BusinessDate) -> Day {
 /// Returns a period's first timestamp and its exclusive end, which is `None` if the period is open-ended.
 pub(crate) fn period_timestamp_range(period: &Period, book: &Book) -> (Timestamp, Option<Timestamp>) {
     let days = book.loans().days();
-    let close = |day: Day| days.close_of(day, book.clock()).map(next_timestamp);
+    let close = |day: Day| days.closing_timestamp(day, book.clock()).map(next_timestamp);
     match period {
         Period::All => (Timestamp::ZERO, None),
         Period::Stamps { min, max } => (*min, (!max.is_zero()).then(|| next_timestamp(*max))),
@@ -258,7 +258,7 @@ fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<Unsea
 /// # Errors
 /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped, or [`crate::LedgerError::Cursor`] if the cursor
 /// does not belong to this statement.
-pub fn statement(history: &impl Past, request: &StatementQuery) -> LedgerResult<Option<Statement>> {
+pub fn statement(history: &impl HistorySource, request: &StatementQuery) -> LedgerResult<Option<Statement>> {
     if let Period::Valued { first, last } = request.period {
         return by_value::page_by_value_date(history, request, (first, last));
     }
@@ -366,7 +366,7 @@ impl StatementPageBuilder {
                 .value_dates
                 .get(&entry.record.id)
                 .copied()
-                .unwrap_or_else(|| self.days.value_day_of(&entry.record)),
+                .unwrap_or_else(|| self.days.value_date_of(&entry.record)),
             balances: entry.balances,
         });
     }

@@ -40,21 +40,21 @@ impl Ticket {
 
 impl IntoFuture for Ticket {
     type Output = LedgerResult<Reply>;
-    type IntoFuture = Coming<Reply>;
+    type IntoFuture = ReplyFuture<Reply>;
 
-    fn into_future(self) -> Coming<Reply> {
-        Coming { receiver: self.receiver.into_future(), stop: self.stop }
+    fn into_future(self) -> ReplyFuture<Reply> {
+        ReplyFuture { receiver: self.receiver.into_future(), stop: self.stop }
     }
 }
 
 /// A future for a reply. It works on any async runtime.
 #[must_use = "futures do nothing unless they are awaited"]
-pub struct Coming<T> {
+pub struct ReplyFuture<T> {
     pub(crate) receiver: oneshot::AsyncReceiver<LedgerResult<T>>,
     pub(crate) stop: StopReason,
 }
 
-impl<T> Future for Coming<T> {
+impl<T> Future for ReplyFuture<T> {
     type Output = LedgerResult<T>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<LedgerResult<T>> {

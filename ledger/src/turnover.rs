@@ -13,7 +13,7 @@
 
 use crate::cursor::Direction;
 use crate::error::{LedgerResult, dedup_messages, error_message};
-use crate::past::Past;
+use crate::past::HistorySource;
 use crate::statement::{LINES_MAX, Period, StatementQuery, period_timestamp_range, statement};
 use crate::totals::Total;
 use fen_book::{AccountId, AccountSlot, Amount, Book, BusinessDate, Timestamp, Transfer};
@@ -27,7 +27,7 @@ pub const DAYS_MAX: usize = 3_660;
 
 /// The granularity of the report.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Split {
+pub enum TurnoverGranularity {
     /// One total for the entire period.
     #[default]
     Whole,
@@ -47,7 +47,7 @@ pub struct TurnoverQuery {
     /// The period. Value dates are not supported here and are treated as [`Period::Booked`].
     pub period: Period,
     /// Whether each business date is reported separately.
-    pub split: Split,
+    pub split: TurnoverGranularity,
 }
 
 /// The turnover of one ledger and code, for one day if the report is per day.
@@ -96,7 +96,7 @@ struct TurnoverAccumulator {
 fn reporting_intervals(book: &Book, query: &TurnoverQuery) -> Vec<ReportingInterval> {
     let (first, end) = period_timestamp_range(&to_booking_date_period(&query.period), book);
     let end = end.unwrap_or(Timestamp::MAX);
-    if query.split == Split::Whole {
+    if query.split == TurnoverGranularity::Whole {
         return vec![ReportingInterval { date: None, first, end }];
     }
     let (days, clock) = (book.loans().days(), book.clock());
@@ -107,7 +107,7 @@ fn reporting_intervals(book: &Book, query: &TurnoverQuery) -> Vec<ReportingInter
     let mut interval_end = end;
     while let Some(today) = day.filter(|_| intervals.len() < DAYS_MAX && interval_end > first) {
         day = today.plus_days(-1);
-        let close = day.and_then(|before| days.close_of(before, clock));
+        let close = day.and_then(|before| days.closing_timestamp(before, clock));
         let day_start = close.map_or(Timestamp::ZERO, |close| Timestamp::new(close.get().saturating_add(1)));
         if day_start < interval_end {
             let date = Some(BusinessDate::new(today.number()));
@@ -183,7 +183,7 @@ impl TurnoverAccumulator {
 ///
 /// # Errors
 /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
-pub fn turnover(history: &impl Past, query: &TurnoverQuery) -> LedgerResult<Turnovers> {
+pub fn turnover(history: &impl HistorySource, query: &TurnoverQuery) -> LedgerResult<Turnovers> {
     if let Some(account) = query.account_id {
         return account_turnover(history, account, query);
     }
@@ -208,7 +208,7 @@ pub fn turnover(history: &impl Past, query: &TurnoverQuery) -> LedgerResult<Turn
 }
 
 fn account_turnover(
-    history: &impl Past,
+    history: &impl HistorySource,
     account_id: AccountId,
     query: &TurnoverQuery,
 ) -> LedgerResult<Turnovers> {
@@ -237,4 +237,4 @@ fn account_turnover(
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::TurnoverQuery as TurnoverAsked;
+pub use self::{TurnoverGranularity as Split, TurnoverQuery as TurnoverAsked};

@@ -79,7 +79,7 @@ impl Ledger {
     ///
     /// # Errors
     /// Same as the linked function.
-    pub fn history_head(&self, content: proof::Content) -> LedgerResult<proof::HistoryHead> {
+    pub fn history_head(&self, content: proof::HistoryHeadContent) -> LedgerResult<proof::HistoryHead> {
         let identity = match &self.backend {
             Backend::Memory(_) => 0,
             Backend::Durable(durable) => durable.identity(),

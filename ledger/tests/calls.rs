@@ -6,7 +6,7 @@ use fen_ledger::agreements::{
     DepositTerms,
 };
 use fen_ledger::lending::{Day, LoanCommand};
-use fen_ledger::past::Past as _;
+use fen_ledger::past::HistorySource as _;
 use fen_ledger::{
     Account, AccountId, AllCreated as _, Amount, AsyncLedger, BusinessDate, Code, Ledger, LedgerCode,
     LedgerError, Remedy, Timestamp, Transfer, TransferId,

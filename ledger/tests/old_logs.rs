@@ -7,7 +7,7 @@ use fen_book::loan::command::LoanReply;
 use fen_book::loan::money::Money;
 use fen_book::loan::product::{Band, Limits, Product};
 use fen_book::{Behaviour, Command};
-use fen_ledger::past::Past as _;
+use fen_ledger::past::HistorySource as _;
 use fen_ledger::{
     Account, AccountId, Amount, Body, Code, CreateTransferStatus, Ledger, LedgerCode, LedgerError,
     LoanCommand, Options, SystemClock, Timestamp, Transfer, TransferId,

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use fen_ledger::proof::Content;
+use fen_ledger::proof::HistoryHeadContent;
 use fen_ledger::{
     Account, AccountId, Amount, Code, Ledger, LedgerCode, Options, SystemClock, Timestamp, Transfer,
     TransferId,
@@ -62,11 +62,11 @@ fn sealed_and_tail_records_have_valid_proofs() {
     let disk = MemoryDisk::new();
     let ledger = open(&disk);
     ledger.create_accounts(&[account(1, 156), account(2, 156), account(3, 840)]).unwrap();
-    let mut heads = vec![ledger.history_head(Content::TotalsAndBooks).unwrap()];
+    let mut heads = vec![ledger.history_head(HistoryHeadContent::TotalsAndBooks).unwrap()];
     assert_eq!(heads[0].head, TreeHead { size: 0, root: TreeHash::empty() });
     for ids in [1..101, 101..70_001, 70_001..131_073, 131_073..140_001] {
         post(&ledger, ids);
-        heads.push(ledger.history_head(Content::Totals).unwrap());
+        heads.push(ledger.history_head(HistoryHeadContent::Totals).unwrap());
     }
     let last = heads.last().unwrap();
     assert_eq!((last.head.size, last.ledgers[&840].accounts), (140_000, 1));
@@ -96,10 +96,10 @@ fn sealed_and_tail_records_have_valid_proofs() {
 }
 
 fn reopen_ledger(ledger: Ledger, disk: &MemoryDisk) -> Ledger {
-    let identity = ledger.history_head(Content::Totals).unwrap().identity;
+    let identity = ledger.history_head(HistoryHeadContent::Totals).unwrap().identity;
     drop(ledger);
     let ledger = open(disk);
-    assert_eq!(ledger.history_head(Content::Totals).unwrap().identity, identity);
+    assert_eq!(ledger.history_head(HistoryHeadContent::Totals).unwrap().identity, identity);
     ledger
 }
 
@@ -108,7 +108,7 @@ fn a_ledger_in_memory_has_the_same_tree() {
     let ledger = Ledger::in_memory(Timestamp::new(1_000));
     ledger.create_accounts(&[account(1, 156), account(2, 156)]).unwrap();
     post(&ledger, 1..66_001);
-    let head = ledger.history_head(Content::TotalsAndBooks).unwrap();
+    let head = ledger.history_head(HistoryHeadContent::TotalsAndBooks).unwrap();
     assert_eq!((head.identity, head.books), (0, Some(ledger.digest().unwrap())));
     for id in [1, 65_536, 66_000] {
         check(&ledger, &head.head, id);

@@ -4,8 +4,8 @@ use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
 use crate::report::RunReport;
 use crate::workload::{AccountDistribution, CrossShardMix, IdScheme, RecordFields, TransferMix, Workload};
-use fen_book::agreement::command::AGREEMENT_ORDERS_MAX;
-use fen_book::loan::command::ORDERS_MAX;
+use fen_book::agreement::command::AGREEMENT_OPERATIONS_MAX;
+use fen_book::loan::command::LOAN_OPERATIONS_MAX;
 use fen_ledger::EVENTS_MAX;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -420,9 +420,9 @@ pub(crate) fn events_per_batch_max() -> u32 {
 }
 
 fn agreement_operations_max() -> u32 {
-    u32::try_from(AGREEMENT_ORDERS_MAX).unwrap_or(u32::MAX)
+    u32::try_from(AGREEMENT_OPERATIONS_MAX).unwrap_or(u32::MAX)
 }
 
 fn loan_operations_max() -> u32 {
-    u32::try_from(ORDERS_MAX).unwrap_or(u32::MAX)
+    u32::try_from(LOAN_OPERATIONS_MAX).unwrap_or(u32::MAX)
 }

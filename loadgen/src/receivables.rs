@@ -13,7 +13,9 @@ use crate::target::Target;
 use crate::workload::{WorkloadRng, account_id};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
-use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+use fen_book::receivables::order::{
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+};
 use fen_book::receivables::status::ReceivableStatus;
 use fen_connection::report_query;
 use fen_ledger::{AccountId, Amount, Body, BusinessDate, Reply};
@@ -91,7 +93,7 @@ impl AssignmentStream {
                 amount: Amount::new(u128::from(RECEIVABLE_AMOUNT)),
                 due_on,
                 is_elsewhere: false,
-                late: LateTerms::default(),
+                late: LatePaymentTerms::default(),
             };
             self.build_operation(receivable, act)
         };
@@ -133,7 +135,7 @@ impl CommandStream for AssignmentStream {
     fn body(&self, batch: u64) -> Body {
         let order = |number| {
             let GeneratedAssignment { receivable, from, to, amount } = self.generate_assignment(number);
-            let assignment = Passing {
+            let assignment = ReceivableAssignment {
                 id: 1 << 126 | u128::from(self.base) << 64 | u128::from(number),
                 from: self.account_id_for(from),
                 to: self.account_id_for(to),

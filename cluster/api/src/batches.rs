@@ -5,14 +5,14 @@ use crate::MESSAGE_BYTES_MAX;
 use crate::client::{Client, call, id_message};
 use crate::error::ClientError;
 use crate::mapping::{FieldError, MessageField, message_mappings};
-use crate::records::{halves, wide};
+use crate::records::{u128_from_wire, u128_to_wire};
 use crate::token::AuthChannel;
 use crate::wire::batches_client::BatchesClient;
 use crate::wire::{self, batch_order::Order, batch_report};
 use fen_book::loan::order::LoanId;
 use fen_book::payment_files::{
-    Acceptance, BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, BatchState, BatchStatus,
-    Decision, Instruction, Instructions, Next, Which,
+    Acceptance, BatchEntry, BatchFile, BatchNextStep, BatchOrder, BatchProgress, BatchReply, BatchState,
+    BatchStatus, Decision, Instruction, InstructionFilter, Instructions,
 };
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Outcome, Timestamp};
 pub use fen_connection::LoanEventAmounts;
@@ -77,10 +77,10 @@ pub fn instruction_message(instruction: &Instruction) -> wire::StandingInstructi
     let unit = PERIOD_UNITS.iter().position(|unit| *unit == instruction.every.unit);
     wire::StandingInstruction {
         name: instruction.name.clone(),
-        debit_account_id: halves(instruction.debit_account_id.get()),
-        credit_account_id: halves(instruction.credit_account_id.get()),
-        loan_id: halves(instruction.loan_id),
-        amount: instruction.amount.and_then(|amount| halves(amount.get())),
+        debit_account_id: u128_to_wire(instruction.debit_account_id.get()),
+        credit_account_id: u128_to_wire(instruction.credit_account_id.get()),
+        loan_id: u128_to_wire(instruction.loan_id),
+        amount: instruction.amount.and_then(|amount| u128_to_wire(amount.get())),
         ledger: instruction.ledger.get(),
         first_on: instruction.first_on.get(),
         every: u32::from(instruction.every.every),
@@ -95,10 +95,10 @@ pub fn instruction_message(instruction: &Instruction) -> wire::StandingInstructi
 pub fn instruction(message: wire::StandingInstruction) -> Option<Instruction> {
     Some(Instruction {
         name: message.name,
-        debit_account_id: AccountId::new(wide(message.debit_account_id)),
-        credit_account_id: AccountId::new(wide(message.credit_account_id)),
-        loan_id: wide(message.loan_id),
-        amount: message.amount.map(|amount| Amount::new(wide(Some(amount)))),
+        debit_account_id: AccountId::new(u128_from_wire(message.debit_account_id)),
+        credit_account_id: AccountId::new(u128_from_wire(message.credit_account_id)),
+        loan_id: u128_from_wire(message.loan_id),
+        amount: message.amount.map(|amount| Amount::new(u128_from_wire(Some(amount)))),
         ledger: LedgerCode::new(message.ledger),
         first_on: BusinessDate::new(message.first_on),
         every: Period {
@@ -112,23 +112,23 @@ pub fn instruction(message: wire::StandingInstruction) -> Option<Instruction> {
 }
 
 /// Encodes a registry command.
-pub fn order_message(order: &BatchOrder) -> wire::BatchOrder {
-    let action = |key: &u128, by: &String| wire::BatchWord { key: halves(*key), by: by.clone() };
+pub fn encode_batch_command(order: &BatchOrder) -> wire::BatchOrder {
+    let action = |key: &u128, by: &String| wire::BatchWord { key: u128_to_wire(*key), by: by.clone() };
     let order = match order {
         BatchOrder::Enter(file) => Order::Enter(file.to_wire()),
         BatchOrder::Release { key, by } => Order::Release(action(key, by)),
         BatchOrder::Cancel { key, by } => Order::Cancel(action(key, by)),
         BatchOrder::Report { key, progress, next } => Order::Report(wire::BatchReport {
-            key: halves(*key),
+            key: u128_to_wire(*key),
             progress: progress.to_wire(),
             next: match next {
-                Next::GoesOn => None,
-                Next::WaitsFor(day) => Some(batch_report::Next::WaitsFor(day.get())),
-                Next::Done => Some(batch_report::Next::IsDone(true)),
+                BatchNextStep::GoesOn => None,
+                BatchNextStep::WaitsFor(day) => Some(batch_report::Next::WaitsFor(day.get())),
+                BatchNextStep::Done => Some(batch_report::Next::IsDone(true)),
             },
         }),
         BatchOrder::Decide { key, decision } => {
-            Order::Decide(wire::BatchDecision { key: halves(*key), posts: *decision == Decision::Post })
+            Order::Decide(wire::BatchDecision { key: u128_to_wire(*key), posts: *decision == Decision::Post })
         }
         BatchOrder::Instruct(instruction) => Order::Instruct(instruction_message(instruction)),
         BatchOrder::Withdraw { name, by } => {
@@ -140,22 +140,22 @@ pub fn order_message(order: &BatchOrder) -> wire::BatchOrder {
 }
 
 /// Decodes a registry command. Returns `None` if the message is invalid.
-pub fn order(message: wire::BatchOrder) -> Option<BatchOrder> {
+pub fn decode_batch_command(message: wire::BatchOrder) -> Option<BatchOrder> {
     Some(match message.order? {
         Order::Enter(file) => BatchOrder::Enter(Box::new(BatchFile::from_wire(&file).ok()?)),
-        Order::Release(action) => BatchOrder::Release { key: wide(action.key), by: action.by },
-        Order::Cancel(action) => BatchOrder::Cancel { key: wide(action.key), by: action.by },
+        Order::Release(action) => BatchOrder::Release { key: u128_from_wire(action.key), by: action.by },
+        Order::Cancel(action) => BatchOrder::Cancel { key: u128_from_wire(action.key), by: action.by },
         Order::Report(report) => BatchOrder::Report {
-            key: wide(report.key),
+            key: u128_from_wire(report.key),
             progress: BatchProgress::from_wire(&report.progress).ok()?,
             next: match report.next {
-                None | Some(batch_report::Next::IsDone(false)) => Next::GoesOn,
-                Some(batch_report::Next::WaitsFor(day)) => Next::WaitsFor(BusinessDate::new(day)),
-                Some(batch_report::Next::IsDone(true)) => Next::Done,
+                None | Some(batch_report::Next::IsDone(false)) => BatchNextStep::GoesOn,
+                Some(batch_report::Next::WaitsFor(day)) => BatchNextStep::WaitsFor(BusinessDate::new(day)),
+                Some(batch_report::Next::IsDone(true)) => BatchNextStep::Done,
             },
         },
         Order::Decide(decision) => BatchOrder::Decide {
-            key: wide(decision.key),
+            key: u128_from_wire(decision.key),
             decision: if decision.posts { Decision::Post } else { Decision::Void },
         },
         Order::Instruct(instruction_msg) => BatchOrder::Instruct(Box::new(instruction(instruction_msg)?)),
@@ -198,7 +198,7 @@ impl Client {
     /// Sends a command to the payment file registry. A retry after a lost response returns `exists` or the
     /// file's current state.
     pub async fn batch(&self, order: &BatchOrder) -> Result<BatchReply, ClientError> {
-        let message = order_message(order);
+        let message = encode_batch_command(order);
         reply(call!(self.call_with_retry, new_batches_client.order(message)).await?).ok_or(UNSUPPORTED_ENTRY)
     }
 
@@ -208,20 +208,24 @@ impl Client {
         after: u128,
         message_id: &str,
     ) -> Result<(Vec<BatchEntry>, Option<BusinessDate>), ClientError> {
-        let message =
-            wire::BatchQuery { after: halves(after), message_id: message_id.to_owned(), limit: ENTRIES_MAX };
+        let message = wire::BatchQuery {
+            after: u128_to_wire(after),
+            message_id: message_id.to_owned(),
+            limit: ENTRIES_MAX,
+        };
         let list = call!(self.call_with_retry, new_batches_client.list(message)).await?;
         let entries: Option<_> = list.entries.into_iter().map(entry).collect();
         Ok((entries.ok_or(UNSUPPORTED_ENTRY)?, list.business_date.map(BusinessDate::new)))
     }
 
     /// Lists standing instructions.
-    pub async fn standing_instructions(&self, which: Which) -> Result<Instructions, ClientError> {
+    pub async fn standing_instructions(&self, which: InstructionFilter) -> Result<Instructions, ClientError> {
         let mut all = Instructions::default();
         loop {
             let after = all.found.last().map(|last| last.name.clone()).unwrap_or_default();
             let is_first = after.is_empty();
-            let message = wire::StandingQuery { after, of_day: which == Which::OfDay, limit: ENTRIES_MAX };
+            let message =
+                wire::StandingQuery { after, of_day: which == InstructionFilter::OfDay, limit: ENTRIES_MAX };
             let list = call!(self.call_with_retry, new_batches_client.standing(message)).await?;
             if is_first {
                 all.begun = BusinessDate::new(list.begun);
@@ -238,7 +242,7 @@ impl Client {
     /// Returns the amounts moved by the given events of a loan.
     pub async fn moved(&self, loan: LoanId, events: &[u128]) -> Result<LoanEventAmounts, ClientError> {
         let message = wire::MovedQuery {
-            loan: halves(loan),
+            loan: u128_to_wire(loan),
             events: events.iter().map(|event| id_message(*event)).collect(),
         };
         let response = call!(self.call_with_retry, new_batches_client.moved(message)).await?;
@@ -246,11 +250,11 @@ impl Client {
             return Err(ClientError::Garbled("expected one amount per event"));
         }
         Ok(LoanEventAmounts {
-            account: response.account_id.map(|id| AccountId::new(wide(Some(id)))),
+            account: response.account_id.map(|id| AccountId::new(u128_from_wire(Some(id)))),
             amounts: response
                 .amounts
                 .into_iter()
-                .map(|response| response.amount.map(|amount| wide(Some(amount))))
+                .map(|response| response.amount.map(|amount| u128_from_wire(Some(amount))))
                 .collect(),
             collects_in_full: response.collects_in_full,
         })
@@ -259,7 +263,9 @@ impl Client {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::LoanEventAmounts as Moved;
+pub use self::{
+    LoanEventAmounts as Moved, decode_batch_command as order, encode_batch_command as order_message,
+};
 
 #[cfg(test)]
 mod tests {
@@ -285,9 +291,9 @@ mod tests {
             BatchOrder::Enter(Box::new(file.clone())),
             BatchOrder::Release { key: 1, by: by() },
             BatchOrder::Cancel { key: 2, by: by() },
-            report(Next::GoesOn),
-            report(Next::WaitsFor(BusinessDate::ZERO)),
-            report(Next::Done),
+            report(BatchNextStep::GoesOn),
+            report(BatchNextStep::WaitsFor(BusinessDate::ZERO)),
+            report(BatchNextStep::Done),
             BatchOrder::Decide { key: 3, decision: Decision::Post },
             BatchOrder::Decide { key: 3, decision: Decision::Void },
             BatchOrder::Instruct(Box::new(Instruction {
@@ -306,9 +312,9 @@ mod tests {
             BatchOrder::Withdraw { name: "RENT".to_owned(), by: by() },
             BatchOrder::Begin { day: BusinessDate::new(20_001) },
         ] {
-            assert_eq!(order(order_message(&command)), Some(command));
+            assert_eq!(decode_batch_command(encode_batch_command(&command)), Some(command));
         }
-        assert_eq!(order(wire::BatchOrder { order: None }), None);
+        assert_eq!(decode_batch_command(wire::BatchOrder { order: None }), None);
         let stored_entry = BatchEntry {
             file,
             state: BatchState::Voids,
@@ -327,6 +333,6 @@ mod tests {
             assert_eq!(reply(reply_message(&expected_reply)), Some(expected_reply));
         }
         let invalid = wire::BatchFile { content: vec![1; 31], ..wire::BatchFile::default() };
-        assert_eq!(order(wire::BatchOrder { order: Some(Order::Enter(invalid)) }), None);
+        assert_eq!(decode_batch_command(wire::BatchOrder { order: Some(Order::Enter(invalid)) }), None);
     }
 }

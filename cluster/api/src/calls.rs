@@ -188,7 +188,7 @@ impl Client {
             .await?
             .ids
             .into_iter()
-            .map(|id| records::wide(Some(id)))
+            .map(|id| records::u128_from_wire(Some(id)))
             .collect())
     }
 

@@ -38,7 +38,7 @@ pub fn name(group: u32) -> String {
 }
 
 /// Returns the prefix of the message with which a node reports that its replica of a group has stopped.
-pub fn has_stopped(group: u32) -> String {
+pub fn replica_stopped_prefix(group: u32) -> String {
     compat_0_2_0_3::stopped_replica_message_prefix(group)
 }
 
@@ -119,7 +119,7 @@ impl ClusterStatus {
 
     /// Returns whether a group can commit, which is true if any node's latest probe succeeded. Nodes of
     /// earlier releases do not probe.
-    pub fn commits(&self, group: &wire::GroupStatus) -> bool {
+    pub fn can_commit(&self, group: &wire::GroupStatus) -> bool {
         let probes = self.healths.iter().flat_map(|health| &health.groups);
         let mut probes = probes.filter(|probes| probes.group == group.group).peekable();
         if probes.peek().is_none() { group.leader != 0 } else { probes.any(|probes| probes.fault.is_empty()) }
@@ -151,10 +151,10 @@ impl ClusterStatus {
     }
 
     /// Returns how many more nodes can fail before a group stops, or `None` if one has already stopped.
-    pub fn spare_nodes(&self) -> Option<usize> {
+    pub fn tolerated_node_failures(&self) -> Option<usize> {
         let spare = |group: &wire::GroupStatus| {
             let spare = (group.voters.len().saturating_sub(1) / 2).checked_sub(self.lost_voters(group))?;
-            self.commits(group).then_some(spare)
+            self.can_commit(group).then_some(spare)
         };
         let spare: Option<Vec<usize>> = self.groups.iter().map(spare).collect();
         spare?.into_iter().min()
@@ -180,7 +180,9 @@ impl ClusterStatus {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{ClusterStatus as Standing, NodeStatusResponse as StatusAnswer};
+pub use self::{
+    ClusterStatus as Standing, NodeStatusResponse as StatusAnswer, replica_stopped_prefix as has_stopped,
+};
 
 #[doc(hidden)]
 pub use self::stop_reason as stop_of;
@@ -207,8 +209,8 @@ mod tests {
             ClusterStatus::of(first.clone(), response)
         };
         let healthy = status_with(Ok((response(3, vec![group(1, 2, &[])]), None)));
-        assert_eq!((healthy.groups[0].lags.len(), healthy.spare_nodes()), (2, Some(1)));
-        assert_eq!(status_with(Err("nothing".to_owned())).spare_nodes(), Some(0));
+        assert_eq!((healthy.groups[0].lags.len(), healthy.tolerated_node_failures()), (2, Some(1)));
+        assert_eq!(status_with(Err("nothing".to_owned())).tolerated_node_failures(), Some(0));
     }
 
     #[test]

@@ -18,7 +18,7 @@ pub fn export_message(request: &ExportRequest) -> wire::ExportRequest {
     wire::ExportRequest {
         period: period_message(&request.period),
         ledgers: request.ledgers.iter().map(|ledger| ledger.get()).collect(),
-        account_ids: request.accounts.iter().filter_map(|id| records::halves(id.get())).collect(),
+        account_ids: request.accounts.iter().filter_map(|id| records::u128_to_wire(id.get())).collect(),
         after: String::new(),
         limit: 0,
     }
@@ -33,7 +33,7 @@ pub fn export_request(message: &wire::ExportPartRequest) -> (ExportRequest, Expo
     let export = ExportRequest {
         period: period(request.and_then(|request| request.period.as_ref())),
         ledgers: ledgers.iter().map(|ledger| LedgerCode::new(*ledger)).collect(),
-        accounts: ids.iter().map(|id| AccountId::new(records::wide(Some(*id)))).collect(),
+        accounts: ids.iter().map(|id| AccountId::new(records::u128_from_wire(Some(*id)))).collect(),
     };
     let page_request = ExportPageRequest {
         from: RecordNumber::new(message.from_record),

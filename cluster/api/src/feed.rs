@@ -27,7 +27,7 @@ pub fn feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, String> 
         limit: if message.limit == 0 { PAGE_SIZE } else { message.limit.min(PAGE_SIZE) },
         ledger: message.ledger,
         code: code.map_err(|_| "code must be at most 65535".to_owned())?,
-        product: message.product_id.map(|id| records::wide(Some(id))),
+        product: message.product_id.map(|id| records::u128_from_wire(Some(id))),
     })
 }
 

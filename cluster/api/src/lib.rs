@@ -47,7 +47,7 @@ mod token;
 
 /// The metadata key for the reason and reference of a call that may need maker-checker approval. The value is
 /// UTF-8.
-pub const REASON_KEY: &str = "fen-reason";
+pub const APPROVAL_REASON_METADATA_KEY: &str = "fen-reason";
 
 /// The protocol's messages and services, generated from `proto/fen.proto`.
 #[allow(
@@ -96,10 +96,10 @@ pub use token::{TOKEN_VARIABLE, Token};
 pub const MESSAGE_BYTES_MAX: usize = 4 << 20;
 
 /// The metadata key under which a node returns the leader's client address.
-pub const LEADER_KEY: &str = "fen-leader";
+pub const LEADER_ADDRESS_METADATA_KEY: &str = "fen-leader";
 
 /// The metadata key under which an overloaded node returns the retry delay, in milliseconds.
-pub const RETRY_KEY: &str = "fen-retry-ms";
+pub const RETRY_DELAY_METADATA_KEY: &str = "fen-retry-ms";
 
 /// The metadata key under which a node returns the stable code of an error.
 pub const ERROR_CODE_METADATA_KEY: &str = "fen-error-code";
@@ -131,18 +131,21 @@ pub const RETRIED_METADATA_KEY: &str = "fen-retried";
 /// leadership.
 /// With `snapshot`, an account lookup shows one point in time across shards. With `internal`, a transfer lookup
 /// needs only the shards that store transfers between two of the bank's control accounts under those ids.
-pub const READ_KEY: &str = "fen-read";
+pub const READ_CONSISTENCY_METADATA_KEY: &str = "fen-read";
 
 /// The metadata key with which a caller selects a priority. With `bulk`, cross-shard transfers may wait about a
 /// second for others, so that they share requests and log entries. Other requests do not wait for them.
 pub const PRIORITY_KEY: &str = "fen-priority";
 
 /// The metadata key under which a replica returns the maximum age of its response, in milliseconds.
-pub const AGE_KEY: &str = "fen-age-ms";
+pub const RESPONSE_AGE_METADATA_KEY: &str = "fen-age-ms";
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    BATCHING_DELAY_TIMEOUT as BATCHING_DELAY_PATIENCE, ClientError as ClientFault, ClusterStatus as Standing,
-    cluster_status as standing, error as fault, problems as troubles, replies as answers,
+    APPROVAL_REASON_METADATA_KEY as REASON_KEY, BATCHING_DELAY_TIMEOUT as BATCHING_DELAY_PATIENCE,
+    ClientError as ClientFault, ClusterStatus as Standing, LEADER_ADDRESS_METADATA_KEY as LEADER_KEY,
+    READ_CONSISTENCY_METADATA_KEY as READ_KEY, RESPONSE_AGE_METADATA_KEY as AGE_KEY,
+    RETRY_DELAY_METADATA_KEY as RETRY_KEY, cluster_status as standing, error as fault, problems as troubles,
+    replies as answers,
 };

@@ -36,13 +36,13 @@ pub(crate) enum FieldError {
 }
 
 /// Joins the two halves of a wire integer into a `u128`.
-pub fn wide(value: Option<wire::Uint128>) -> u128 {
+pub fn u128_from_wire(value: Option<wire::Uint128>) -> u128 {
     let value = value.unwrap_or_default();
     u128::from(value.high) << 64 | u128::from(value.low)
 }
 
 /// Splits a `u128` into two halves. Returns `None` for zero.
-pub fn halves(value: u128) -> Option<wire::Uint128> {
+pub fn u128_to_wire(value: u128) -> Option<wire::Uint128> {
     let bytes = value.to_le_bytes();
     let (low, high) = bytes.split_at(8);
     let half = |half: &[u8]| u64::from_le_bytes(half.try_into().expect("half of 16 bytes is 8"));
@@ -81,12 +81,22 @@ fields! {
     u64 as u64: |value| *value, |wire_value| Ok(*wire_value);
     bool as bool: |value| *value, |wire_value| Ok(*wire_value);
     u16 as u32: |value| u32::from(*value), |wire_value| narrow_to_u16(*wire_value);
-    u128 as Option<wire::Uint128>: |value| halves(*value), |wire_value| Ok(wide(*wire_value));
-    AccountId as Option<wire::Uint128>: |id| halves(id.get()), |wire_value| Ok(Self::new(wide(*wire_value)));
-    TransferId as Option<wire::Uint128>: |id| halves(id.get()), |wire_value| Ok(Self::new(wide(*wire_value)));
-    Amount as Option<wire::Uint128>: |amount| halves(amount.get()), |wire_value| Ok(Self::new(wide(*wire_value)));
-    AccountId as wire::Uint128: |id| halves(id.get()).unwrap_or_default(), |wire_value| Ok(Self::new(wide(Some(*wire_value))));
-    Amount as wire::Uint128: |amount| halves(amount.get()).unwrap_or_default(), |wire_value| Ok(Self::new(wide(Some(*wire_value))));
+    u128 as Option<wire::Uint128>: |value| u128_to_wire(*value), |wire_value| Ok(u128_from_wire(*wire_value));
+    AccountId as Option<wire::Uint128>:
+        |id| u128_to_wire(id.get()),
+        |wire_value| Ok(Self::new(u128_from_wire(*wire_value)));
+    TransferId as Option<wire::Uint128>:
+        |id| u128_to_wire(id.get()),
+        |wire_value| Ok(Self::new(u128_from_wire(*wire_value)));
+    Amount as Option<wire::Uint128>:
+        |amount| u128_to_wire(amount.get()),
+        |wire_value| Ok(Self::new(u128_from_wire(*wire_value)));
+    AccountId as wire::Uint128:
+        |id| u128_to_wire(id.get()).unwrap_or_default(),
+        |wire_value| Ok(Self::new(u128_from_wire(Some(*wire_value))));
+    Amount as wire::Uint128:
+        |amount| u128_to_wire(amount.get()).unwrap_or_default(),
+        |wire_value| Ok(Self::new(u128_from_wire(Some(*wire_value))));
     Timestamp as u64: |timestamp| timestamp.get(), |wire_value| Ok(Self::new(*wire_value));
     RecordNumber as u64: |number| number.get(), |wire_value| Ok(Self::new(*wire_value));
     BusinessDate as i32: |date| date.get(), |wire_value| Ok(Self::new(*wire_value));

@@ -312,7 +312,7 @@ fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Di
     let (lost, voters) = (status.lost_voters(group), group.voters.len());
     let mut problems = Vec::new();
     // Not reported for a group that has already stopped, or that was never meant to survive a node failure.
-    if voters > 1 && voters.saturating_sub(lost + 1) <= voters / 2 && status.commits(group) {
+    if voters > 1 && voters.saturating_sub(lost + 1) <= voters / 2 && status.can_commit(group) {
         let remedy = if lost > 0 {
             "restore the lost nodes before stopping any other"
         } else {
@@ -395,7 +395,7 @@ fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Diagnosis>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster_status::has_stopped;
+    use crate::cluster_status::replica_stopped_prefix;
 
     fn sample_group_status(number: u32, leader: u64) -> wire::GroupStatus {
         wire::GroupStatus { group: number, leader, voters: vec![1, 2, 3], ..wire::GroupStatus::default() }
@@ -539,7 +539,7 @@ mod tests {
     #[test]
     fn stopped_replica_counts_as_lost_only_for_its_group() {
         let stopped = wire::HealthReply {
-            refusals: vec![format!("{}: why", has_stopped(1))],
+            refusals: vec![format!("{}: why", replica_stopped_prefix(1))],
             ..sample_health_reply(3, "")
         };
         let found = each_problem_has_the_expected_description(

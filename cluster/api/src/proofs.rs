@@ -101,7 +101,7 @@ impl Client {
 
     /// Returns an excerpt proving that an operation which moved no money is among the first `size` records of
     /// a shard. Optionally includes the preceding records that identify its caller.
-    pub async fn inclusion_of_order(
+    pub async fn command_inclusion_proof(
         &self,
         shard: u32,
         order: u128,

@@ -2,7 +2,7 @@
 //! validates field values and returns a status. A value is rejected only if it cannot be represented in the
 //! record's field at all.
 
-pub use crate::mapping::{halves, wide};
+pub use crate::mapping::{u128_from_wire, u128_to_wire};
 
 use crate::mapping::{MessageField as _, message_mappings};
 use crate::wire;
@@ -69,10 +69,10 @@ message_mappings! {
 pub fn balance_message(line: &BalanceLine) -> wire::BalanceLine {
     wire::BalanceLine {
         timestamp: line.timestamp.get(),
-        debits_pending: halves(line.balances.debits_pending.get()),
-        debits_posted: halves(line.balances.debits_posted.get()),
-        credits_pending: halves(line.balances.credits_pending.get()),
-        credits_posted: halves(line.balances.credits_posted.get()),
+        debits_pending: u128_to_wire(line.balances.debits_pending.get()),
+        debits_posted: u128_to_wire(line.balances.debits_posted.get()),
+        credits_pending: u128_to_wire(line.balances.credits_pending.get()),
+        credits_posted: u128_to_wire(line.balances.credits_posted.get()),
     }
 }
 
@@ -81,10 +81,10 @@ pub fn balance_line(message: &wire::BalanceLine) -> BalanceLine {
     BalanceLine {
         timestamp: Timestamp::new(message.timestamp),
         balances: Balances {
-            debits_pending: Amount::new(wide(message.debits_pending)),
-            debits_posted: Amount::new(wide(message.debits_posted)),
-            credits_pending: Amount::new(wide(message.credits_pending)),
-            credits_posted: Amount::new(wide(message.credits_posted)),
+            debits_pending: Amount::new(u128_from_wire(message.debits_pending)),
+            debits_posted: Amount::new(u128_from_wire(message.debits_posted)),
+            credits_pending: Amount::new(u128_from_wire(message.credits_pending)),
+            credits_posted: Amount::new(u128_from_wire(message.credits_posted)),
         },
     }
 }
@@ -92,8 +92,8 @@ pub fn balance_line(message: &wire::BalanceLine) -> BalanceLine {
 /// Encodes an open pending transfer.
 pub fn pending_message(pending: &OpenPending) -> wire::OpenPending {
     wire::OpenPending {
-        id: halves(pending.id.get()),
-        amount: halves(pending.amount.get()),
+        id: u128_to_wire(pending.id.get()),
+        amount: u128_to_wire(pending.amount.get()),
         expires_at: pending.expires_at.get(),
     }
 }
@@ -101,8 +101,8 @@ pub fn pending_message(pending: &OpenPending) -> wire::OpenPending {
 /// Decodes an open pending transfer.
 pub fn open_pending(message: &wire::OpenPending) -> OpenPending {
     OpenPending {
-        id: TransferId::new(wide(message.id)),
-        amount: Amount::new(wide(message.amount)),
+        id: TransferId::new(u128_from_wire(message.id)),
+        amount: Amount::new(u128_from_wire(message.amount)),
         expires_at: Timestamp::new(message.expires_at),
     }
 }
@@ -112,7 +112,7 @@ pub fn position_message(position: &Position) -> wire::Position {
     wire::Position {
         account: Some(account_message(&position.account)),
         pendings: position.pendings.iter().map(pending_message).collect(),
-        limit: halves(position.limit.get()),
+        limit: u128_to_wire(position.limit.get()),
     }
 }
 
@@ -120,7 +120,11 @@ pub fn position_message(position: &Position) -> wire::Position {
 pub fn position(message: &wire::Position) -> Result<Option<Position>, String> {
     let Some(found) = &message.account else { return Ok(None) };
     let pendings = message.pendings.iter().map(open_pending).collect();
-    Ok(Some(Position { account: account(found)?, limit: Amount::new(wide(message.limit)), pendings }))
+    Ok(Some(Position {
+        account: account(found)?,
+        limit: Amount::new(u128_from_wire(message.limit)),
+        pendings,
+    }))
 }
 
 /// Decodes a limit change.
@@ -203,3 +207,7 @@ fn result_message(result: PackedResult, name: impl Fn(u16) -> Option<&'static st
         name: name(result.status).unwrap_or("unknown").to_owned(),
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{u128_from_wire as wide, u128_to_wire as halves};

@@ -8,7 +8,7 @@ use crate::{
     wire,
 };
 use fen_book::TransferId;
-use fen_book::payment_files::{Instructions, Which};
+use fen_book::payment_files::{InstructionFilter, Instructions};
 use std::path::Path;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ impl Client {
         self.requested_by(ids).await
     }
 
-    pub async fn standing(&self, which: Which) -> Result<Instructions, ClientError> {
+    pub async fn standing(&self, which: InstructionFilter) -> Result<Instructions, ClientError> {
         self.standing_instructions(which).await
     }
 
@@ -49,6 +49,16 @@ impl Client {
     pub async fn keep_texts(&self, chunk: &wire::TextsPiece) -> Result<wire::TextsNodes, ClientError> {
         self.store_texts(chunk).await
     }
+
+    pub async fn inclusion_of_order(
+        &self,
+        shard: u32,
+        order: u128,
+        size: u64,
+        with_caller: bool,
+    ) -> Result<wire::InclusionReply, ClientError> {
+        self.command_inclusion_proof(shard, order, size, with_caller).await
+    }
 }
 
 #[doc(hidden)]
@@ -66,6 +76,14 @@ impl ClusterStatus {
 
     pub fn is_well(&self) -> bool {
         self.is_healthy()
+    }
+
+    pub fn spare_nodes(&self) -> Option<usize> {
+        self.tolerated_node_failures()
+    }
+
+    pub fn commits(&self, group: &wire::GroupStatus) -> bool {
+        self.can_commit(group)
     }
 }
 

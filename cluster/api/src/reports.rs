@@ -1,7 +1,7 @@
 //! Wire conversions and client calls for reports: the general ledger, the portfolio and the day-end status.
 //!
-//! **Invariants.** Results from several shards are merged here, by [`include_portfolio`] and
-//! [`include_day_end`]: each product, month and day appears once.
+//! **Invariants.** Results from several shards are merged here, by [`merge_portfolio`] and
+//! [`merge_day_end_status`]: each product, month and day appears once.
 
 use crate::client::{Client, call};
 use crate::error::ClientError;
@@ -120,7 +120,7 @@ pub fn day_end(message: &wire::DayEndStatus) -> DayEndStatus {
 
 /// Merges the day-end status of two shards, taking the one that is behind. A day is closed once the last
 /// shard has closed it.
-pub fn include_day_end(sum: &mut DayEndStatus, part: &DayEndStatus) {
+pub fn merge_day_end_status(sum: &mut DayEndStatus, part: &DayEndStatus) {
     sum.business_date = sum.business_date.min(part.business_date);
     sum.last_closed = match (sum.last_closed, part.last_closed) {
         (Some(one), Some(other)) if one.0 == other.0 => Some((one.0, one.1.max(other.1))),
@@ -129,7 +129,7 @@ pub fn include_day_end(sum: &mut DayEndStatus, part: &DayEndStatus) {
 }
 
 /// Merges the portfolios of two shards. All loans of a borrower are on one shard.
-pub fn include_portfolio(sum: &mut Portfolio, part: Portfolio) {
+pub fn merge_portfolio(sum: &mut Portfolio, part: Portfolio) {
     sum.as_of = sum.as_of.min(part.as_of);
     for product in part.products {
         let existing = sum.products.iter_mut().find(|existing| existing.product_id == product.product_id);
@@ -222,6 +222,10 @@ impl Client {
     }
 }
 
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{merge_day_end_status as include_day_end, merge_portfolio as include_portfolio};
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -246,7 +250,7 @@ mod tests {
         let one = portfolio_of(9, vec![sample_product_portfolio(1, 100), sample_product_portfolio(2, 5)]);
         assert_eq!(portfolio(&portfolio_message(&one)), Some(one.clone()));
         let mut sum = one;
-        include_portfolio(
+        merge_portfolio(
             &mut sum,
             portfolio_of(8, vec![sample_product_portfolio(3, 1), sample_product_portfolio(1, 40)]),
         );
@@ -271,11 +275,11 @@ mod tests {
         };
         for (one, other, both) in [(at(5, 9), at(5, 7), at(5, 9)), (at(6, 9), at(5, 7), at(5, 7))] {
             let mut sum = one;
-            include_day_end(&mut sum, &other);
+            merge_day_end_status(&mut sum, &other);
             assert_eq!(sum, both);
         }
         let mut sum = at(5, 9);
-        include_day_end(&mut sum, &DayEndStatus::default());
+        merge_day_end_status(&mut sum, &DayEndStatus::default());
         assert_eq!(sum, DayEndStatus::default());
     }
 }

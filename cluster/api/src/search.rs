@@ -7,10 +7,10 @@ use crate::services::new_history_client;
 use crate::statements::{period, period_message};
 use crate::{records, wire};
 use fen_book::{Account, Code, LedgerCode, TimeoutSeconds};
-use fen_ledger::search::{Bounds, FOUND_MAX};
+use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{
-    AccountSearch, Direction, FoundTransfers, Period, Split, TransferSearch, Turnover, TurnoverQuery,
-    Turnovers,
+    AccountSearch, Direction, FoundTransfers, Period, TransferSearch, Turnover, TurnoverGranularity,
+    TurnoverQuery, Turnovers,
 };
 use std::sync::Arc;
 
@@ -98,7 +98,7 @@ fn sort_direction(newest_first: bool) -> Direction {
 }
 
 fn effective_limit(limit: u32) -> u32 {
-    if limit == 0 { FOUND_MAX } else { limit.min(FOUND_MAX) }
+    if limit == 0 { SEARCH_LIMIT_MAX } else { limit.min(SEARCH_LIMIT_MAX) }
 }
 
 /// Converts a transfer search and its period to a message. The period supplies the timestamp bounds.
@@ -148,7 +148,7 @@ pub fn turnover_message(request: &TurnoverQuery) -> wire::TurnoverRequest {
         ledger: request.ledger,
         code: request.code.to_wire(),
         period: period_message(&request.period),
-        by_day: request.split == Split::Days,
+        by_day: request.split == TurnoverGranularity::Days,
     }
 }
 
@@ -159,7 +159,7 @@ pub fn read_turnover_request(message: &wire::TurnoverRequest) -> Result<Turnover
         ledger: message.ledger,
         code: decode_field("code", &message.code).map_err(|error| error.to_string())?,
         period: period(message.period.as_ref()),
-        split: if message.by_day { Split::Days } else { Split::Whole },
+        split: if message.by_day { TurnoverGranularity::Days } else { TurnoverGranularity::Whole },
     })
 }
 
@@ -253,13 +253,13 @@ mod tests {
             customer: Some(77),
             credits_posted: (Amount::new(1)..=Amount::new(9)).into(),
             flags: AccountFlags::HISTORY,
-            limit: FOUND_MAX,
+            limit: SEARCH_LIMIT_MAX,
             ..AccountSearch::default()
         };
         let message = account_search_message(&search, &Period::All, "");
         assert_eq!(account_search(&message), Ok((search, Period::All)));
         let all = transfer_search(&wire::TransferSearch::default()).unwrap().0;
-        assert_eq!(all, TransferSearch { limit: FOUND_MAX, ..TransferSearch::default() });
+        assert_eq!(all, TransferSearch { limit: SEARCH_LIMIT_MAX, ..TransferSearch::default() });
         let out_of_range = wire::Range { min: 70_000, max: u64::MAX };
         let none = wire::TransferSearch { code: Some(out_of_range), ..wire::TransferSearch::default() };
         let (min, max) = transfer_search(&none).unwrap().0.code.ends().unwrap();
@@ -274,7 +274,7 @@ mod tests {
             ledger: Some(156),
             code: Some(7),
             period: Period::All,
-            split: Split::Days,
+            split: TurnoverGranularity::Days,
         };
         assert_eq!(read_turnover_request(&turnover_message(&request)), Ok(request));
         let mut line = Turnover { date: Some(BusinessDate::new(-1)), code: 9, ..Turnover::default() };

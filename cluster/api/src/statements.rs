@@ -59,7 +59,7 @@ fn line_limit(limit: u32) -> u32 {
 /// shards it covers.
 pub fn read_statement_request(message: &wire::StatementRequest) -> StatementQuery {
     StatementQuery {
-        account_id: AccountId::new(records::wide(message.account_id)),
+        account_id: AccountId::new(records::u128_from_wire(message.account_id)),
         period: period(message.period.as_ref()),
         direction: sort_direction(message.newest_first),
         after: None,
@@ -70,7 +70,7 @@ pub fn read_statement_request(message: &wire::StatementRequest) -> StatementQuer
 /// Converts a statement request to its message.
 pub fn statement_request(request: &StatementQuery, after: &str) -> wire::StatementRequest {
     wire::StatementRequest {
-        account_id: records::halves(request.account_id.get()),
+        account_id: records::u128_to_wire(request.account_id.get()),
         period: period_message(&request.period),
         newest_first: request.direction.is_reversed(),
         after: after.to_owned(),
@@ -114,7 +114,11 @@ pub fn statement(message: &wire::Statement) -> Result<Option<(Statement, Option<
 
 /// Converts a message to the parameters of a loan statement request.
 pub fn read_loan_statement_request(message: &wire::LoanStatementRequest) -> (LoanId, Direction, u32) {
-    (records::wide(message.loan_id), sort_direction(message.newest_first), line_limit(message.limit))
+    (
+        records::u128_from_wire(message.loan_id),
+        sort_direction(message.newest_first),
+        line_limit(message.limit),
+    )
 }
 
 /// Converts a message to a loan's postings.

@@ -3,7 +3,7 @@
 use crate::batches::new_batches_client;
 use crate::client::{Client, call};
 use crate::error::ClientError;
-use crate::records::{halves, wide};
+use crate::records::{u128_from_wire, u128_to_wire};
 use crate::wire;
 use fen_connection::{ConnectionError, RemittanceChunk, RemittanceNodes};
 use std::fmt;
@@ -27,7 +27,7 @@ impl Client {
         offset: u64,
         length: u64,
     ) -> Result<(Vec<u8>, u64), ClientError> {
-        let query = wire::TextsQuery { key: halves(key), of_loans: false, offset, length };
+        let query = wire::TextsQuery { key: u128_to_wire(key), of_loans: false, offset, length };
         let chunk = call!(self.call_with_retry, new_batches_client.read_texts(query)).await?;
         Ok((chunk.content, chunk.size))
     }
@@ -37,12 +37,13 @@ impl Client {
         let mut keys = Vec::new();
         loop {
             let after = keys.last().copied().unwrap_or_default();
-            let query = wire::TextsQuery { key: halves(after), of_loans: loans_only, offset: 0, length: 0 };
+            let query =
+                wire::TextsQuery { key: u128_to_wire(after), of_loans: loans_only, offset: 0, length: 0 };
             let page = call!(self.call_with_retry, new_batches_client.list_texts(query)).await?;
             if page.ids.is_empty() {
                 return Ok(keys);
             }
-            keys.extend(page.ids.into_iter().map(|key| wide(Some(key))));
+            keys.extend(page.ids.into_iter().map(|key| u128_from_wire(Some(key))));
         }
     }
 
@@ -52,7 +53,7 @@ impl Client {
         key: u128,
         (offset, length): (u64, u64),
     ) -> Result<wire::TextsNodes, ClientError> {
-        let query = wire::TextsQuery { key: halves(key), of_loans: false, offset, length };
+        let query = wire::TextsQuery { key: u128_to_wire(key), of_loans: false, offset, length };
         call!(self.call_with_retry, new_batches_client.erase_texts(query)).await
     }
 }
@@ -78,7 +79,7 @@ impl RemittanceNodes for BlockingTextStoreClient {
             "chunks must not exceed the nodes' size limit"
         );
         let RemittanceChunk { key, has_loans, offset, content, size } = chunk;
-        let chunk = wire::TextsPiece { key: halves(key), has_loans, offset, content, size };
+        let chunk = wire::TextsPiece { key: u128_to_wire(key), has_loans, offset, content, size };
         Ok(self.runtime.block_on(crate::with_code(self.client.store_texts(&chunk)))?.missing)
     }
 

@@ -4,7 +4,7 @@
 //! so that another program can renew it while the client runs. **Invariant.** Tokens never appear in messages
 //! or debug output.
 
-use crate::REASON_KEY;
+use crate::APPROVAL_REASON_METADATA_KEY;
 use crate::security::{ClientSecurity, ReadFileError, read_text_file};
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -149,9 +149,9 @@ impl ClientSecurity {
 pub(crate) struct AuthChannel {
     pub(crate) channel: Channel,
     pub(crate) token: Option<Token>,
-    /// See [`REASON_KEY`].
+    /// See [`APPROVAL_REASON_METADATA_KEY`].
     pub(crate) reason: Option<HeaderValue>,
-    /// See [`crate::READ_KEY`].
+    /// See [`crate::READ_CONSISTENCY_METADATA_KEY`].
     pub(crate) reads_snapshots: bool,
     /// See [`crate::PRIORITY_KEY`].
     pub(crate) is_bulk: bool,
@@ -173,10 +173,12 @@ impl Service<Request<Body>> for AuthChannel {
             request.headers_mut().insert(AUTHORIZATION, token.current_bearer_header());
         }
         if let Some(reason) = &self.reason {
-            request.headers_mut().insert(REASON_KEY, reason.clone());
+            request.headers_mut().insert(APPROVAL_REASON_METADATA_KEY, reason.clone());
         }
         if self.reads_snapshots {
-            request.headers_mut().insert(crate::READ_KEY, HeaderValue::from_static("snapshot"));
+            request
+                .headers_mut()
+                .insert(crate::READ_CONSISTENCY_METADATA_KEY, HeaderValue::from_static("snapshot"));
         }
         if self.is_bulk {
             request.headers_mut().insert(crate::PRIORITY_KEY, HeaderValue::from_static("bulk"));

@@ -11,7 +11,7 @@ use super::{classify_loan_event, iter_packed_records};
 use fen_access::day_sums::DailyTotalKind;
 use fen_book::agreement::command::AgreementOrder;
 use fen_book::command::kind;
-use fen_book::loan::order::{DUE, LoanAction, LoanOrder};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOrder};
 use fen_book::{AccountOpening, Amount, ChainEnd, LedgerCode, Transfer, TransferFlags, TransferId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -123,7 +123,7 @@ pub(super) fn opening_balance(opening: &AccountOpening) -> u128 {
 /// Returns the amount of a loan event: the one that it specifies, or else the one that the ledger determines.
 pub(crate) fn amount_of_loan_event(order: &LoanOrder, facts: &dyn AuthorisationFacts) -> Amount {
     match order.act.amount() {
-        Some(amount) if amount != DUE => amount,
+        Some(amount) if amount != ALL_AMOUNTS_DUE => amount,
         Some(_) | None if order.act.event().is_some() || order.act.amount().is_some() => {
             facts.amount_moved_by(order)
         }

@@ -10,7 +10,7 @@ use crate::command_subjects::payment_file_operation;
 use fen_access::check::EventAttributes;
 use fen_access::shard_grants::{RequesterAndApprover, authorize_requesters};
 use fen_access::{AccessDenial, EnforcementMode, Operation};
-use fen_book::payment_files::{BatchOrder, Batches, Instruction, Which};
+use fen_book::payment_files::{BatchOrder, Batches, Instruction, InstructionFilter};
 use fen_book::{Behaviour, LedgerCode};
 
 impl DirectoryChange {
@@ -55,7 +55,7 @@ impl DirectoryChange {
 /// Finds a standing instruction by name. It scans from the name's prefix, which covers few entries.
 pub(super) fn find_standing_instruction<'a>(registry: &'a Batches, name: &str) -> Option<&'a Instruction> {
     let (last, _) = name.char_indices().next_back()?;
-    let following = registry.standing_instructions().after(&name[..last], Which::All);
+    let following = registry.standing_instructions().after(&name[..last], InstructionFilter::All);
     following.take_while(|candidate| *candidate.name <= *name).find(|candidate| candidate.name == name)
 }
 

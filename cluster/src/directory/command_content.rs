@@ -23,7 +23,7 @@ use fen_access::{AccessDenial, Operation, Principal};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{DUE, LoanOrder};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanOrder};
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::{
@@ -353,8 +353,11 @@ impl CommandContent<'_> {
             }
             Self::Orders(orders) => describe_first_events(orders.iter(), |order| {
                 let (operation, _, amount) = classify_loan_event(&order.act);
-                let amount =
-                    if amount.is_zero() || amount == DUE { String::new() } else { format!(" of {amount}") };
+                let amount = if amount.is_zero() || amount == ALL_AMOUNTS_DUE {
+                    String::new()
+                } else {
+                    format!(" of {amount}")
+                };
                 format!("{}{amount}, loan {}", operation.name(), order.loan_id)
             }),
             Self::DepositProduct(product) => {

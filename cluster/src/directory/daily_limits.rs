@@ -17,7 +17,7 @@ use crate::shard::books::grants::NANOSECONDS_PER_DAY;
 use fen_access::day_sums::{DailyTotalKind, DailyTotals};
 use fen_access::shard_grants::RequesterAndApprover;
 use fen_access::{AccessDenial, EnforcementMode, Operation, Principal};
-use fen_book::payment_files::{BatchOrder, Batches, Instruction, Which};
+use fen_book::payment_files::{BatchOrder, Batches, Instruction, InstructionFilter};
 use fen_book::{Behaviour, BusinessDate, LedgerCode};
 
 const DAYS_PER_YEAR_MAX: i32 = 366;
@@ -66,7 +66,7 @@ impl SubmitterHistory<'_> {
     /// Returns the submitter's active instructions.
     fn active_instructions(&self, ledger: LedgerCode) -> Vec<&Instruction> {
         let yesterday = BusinessDate::new(self.today.get().saturating_sub(1));
-        let all = self.registry.standing_instructions().after("", Which::All);
+        let all = self.registry.standing_instructions().after("", InstructionFilter::All);
         all.filter(|candidate| candidate.ledger == ledger && self.person.matches_name(&candidate.given_by))
             .filter(|candidate| candidate.next_after(yesterday).is_some())
             .collect()
@@ -75,7 +75,7 @@ impl SubmitterHistory<'_> {
     /// Returns the total of the files and these instructions on a day.
     fn total_for_day(&self, day: BusinessDate, ledger: LedgerCode, instructions: &[&Instruction]) -> u128 {
         let files = self.files.total_for(self.person, day.get(), ledger.get(), DailyTotalKind::Paid);
-        let paying = instructions.iter().filter(|candidate| candidate.falls_on(day));
+        let paying = instructions.iter().filter(|candidate| candidate.is_due_on(day));
         paying.fold(files, |sum, candidate| sum.saturating_add(instruction_amount(candidate)))
     }
 

@@ -26,7 +26,10 @@ use axum::response::Response;
 use fen_access::token::TokenError;
 use fen_access::{EnforcementMode, Principal};
 use fen_api::report::EventKind;
-use fen_api::{ACCEPTS_MERGED_METADATA_KEY, MERGED_BATCH_METADATA_KEY, REASON_KEY, RETRIED_METADATA_KEY};
+use fen_api::{
+    ACCEPTS_MERGED_METADATA_KEY, APPROVAL_REASON_METADATA_KEY, MERGED_BATCH_METADATA_KEY,
+    RETRIED_METADATA_KEY,
+};
 use fen_net::CertificateId;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -129,7 +132,9 @@ pub(crate) fn authenticate_caller(
 /// Returns the reason that the caller gave for the request, if any. Some HTTP libraries send only ASCII, so
 /// it may be percent-encoded as in RFC 8187.
 fn parse_reason_header(headers: &HeaderMap) -> String {
-    let reason = headers.get(REASON_KEY).and_then(|reason| std::str::from_utf8(reason.as_bytes()).ok());
+    let reason = headers
+        .get(APPROVAL_REASON_METADATA_KEY)
+        .and_then(|reason| std::str::from_utf8(reason.as_bytes()).ok());
     let reason = reason.unwrap_or_default().trim();
     match reason.strip_prefix("UTF-8''") {
         Some(encoded) => {
@@ -231,7 +236,7 @@ mod tests {
     fn reason_is_plain_or_percent_encoded() {
         for (header, reason) in [("100%25 paid", "100%25 paid"), ("UTF-8''%E5%88%86%0A100%25", "分 100%")] {
             let mut headers = HeaderMap::new();
-            headers.insert(REASON_KEY, HeaderValue::from_static(header));
+            headers.insert(APPROVAL_REASON_METADATA_KEY, HeaderValue::from_static(header));
             assert_eq!(parse_reason_header(&headers), reason);
         }
     }

@@ -82,7 +82,7 @@ impl Gateway {
             Behaviour::THIRD
         };
         let directory = self.directory_supporting_behaviour(required, call).await?;
-        if let Some(status) = product.first_contradiction() {
+        if let Some(status) = product.first_validation_error() {
             return Ok(status_to_wire_result(status));
         }
         let command = AgreementCommand::PutProduct(Box::new(product.clone())).encode();

@@ -130,7 +130,7 @@ impl Gateway {
         let directory = self.context.router.directory();
         let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
         for (index, id) in ids.ids.iter().enumerate() {
-            match home::home(AccountId::new(records::wide(Some(*id)))) {
+            match home::home(AccountId::new(records::u128_from_wire(Some(*id)))) {
                 Home::Slot(slot) => {
                     let group = directory.shard_of_slot(slot).ok_or_else(not_bootstrapped_error)?;
                     indexes.entry(group).or_default().push(index);
@@ -263,8 +263,8 @@ impl Gateway {
             let part: wire::Positions = peer_request::decode_message(response)?;
             for ((_, position), shard_result) in open.iter_mut().zip(part.found) {
                 for reserved in shard_result.pendings {
-                    let payer_id = TransferId::new(records::wide(reserved.id));
-                    let payee_id = records::halves(step_id(payer_id, Step::Leg).get());
+                    let payer_id = TransferId::new(records::u128_from_wire(reserved.id));
+                    let payee_id = records::u128_to_wire(step_id(payer_id, Step::Leg).get());
                     if let Some(listed) = position.pendings.iter_mut().find(|listed| listed.id == payee_id) {
                         (listed.id, listed.expires_at) = (reserved.id, reserved.expires_at);
                     }
@@ -281,18 +281,19 @@ impl Gateway {
         position: &wire::Position,
         call: &CallContext,
     ) -> Result<bool, ServeError> {
-        if position.account.is_none_or(|account| records::wide(account.credits_pending) == 0) {
+        if position.account.is_none_or(|account| records::u128_from_wire(account.credits_pending) == 0) {
             return Ok(false);
         }
-        let shards = self.home_shards(records::wide(Some(account)))?;
+        let shards = self.home_shards(records::u128_from_wire(Some(account)))?;
         if shards.len() > 1 || position.pendings.len() > EVENTS_MAX {
             return Ok(true);
         }
         let ids = wire::Ids { ids: position.pendings.iter().filter_map(|pending| pending.id).collect() };
         let response = self.read_shard(shards[0], &ShardQuery::Transfers(ids), call).await?;
         let reservations: wire::Transfers = peer_request::decode_message(response)?;
-        let is_leg =
-            |transfer: wire::Transfer| is_clearing(AccountId::new(records::wide(transfer.debit_account_id)));
+        let is_leg = |transfer: wire::Transfer| {
+            is_clearing(AccountId::new(records::u128_from_wire(transfer.debit_account_id)))
+        };
         Ok(reservations.found.iter().any(|found| found.transfer.is_none_or(is_leg)))
     }
 
@@ -326,7 +327,7 @@ impl Gateway {
         let directory = self.context.router.directory();
         if !call.allows_replica_reads && !call.wants_internal && directory.may_use_clearing_accounts() {
             let ids: Vec<TransferId> =
-                ids.ids.into_iter().map(|id| TransferId::new(records::wide(Some(id)))).collect();
+                ids.ids.into_iter().map(|id| TransferId::new(records::u128_from_wire(Some(id)))).collect();
             let found =
                 cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
             let message = |record: Option<Transfer>| wire::FoundTransfer {
@@ -336,7 +337,8 @@ impl Gateway {
         }
         let mut found = vec![wire::FoundTransfer { transfer: None }; ids.ids.len()];
         let internal_shard = |id: &wire::Uint128| {
-            let (id, bank) = (TransferId::new(records::wide(Some(*id))), AccountId::new(u128::MAX - 1));
+            let (id, bank) =
+                (TransferId::new(records::u128_from_wire(Some(*id))), AccountId::new(u128::MAX - 1));
             let transfer =
                 Transfer { id, debit_account_id: bank, credit_account_id: bank, ..Transfer::default() };
             home::owning_slot(&transfer).and_then(|slot| directory.shard_of_slot(slot))
@@ -365,7 +367,7 @@ impl Gateway {
         ids: wire::Ids,
         call: &CallContext,
     ) -> Result<wire::LoanDocuments, ServeError> {
-        let ids = ids.ids.into_iter().map(|id| records::wide(Some(id))).collect();
+        let ids = ids.ids.into_iter().map(|id| records::u128_from_wire(Some(id))).collect();
         let found = self.run_report_filtered_by_grants(&Report::Loans(ids), call).await?.into_iter();
         let message = |found: Option<RawJson>| wire::FoundLoan { json: found.map(|document| document.0) };
         Ok(wire::LoanDocuments { found: found.map(message).collect() })
@@ -406,7 +408,7 @@ impl Gateway {
         {
             accounts.extend(part.found.into_iter().filter_map(|found| found.account));
         }
-        let id = |account: &wire::Account| records::wide(account.id);
+        let id = |account: &wire::Account| records::u128_from_wire(account.id);
         accounts.sort_by_key(|account| (id(account), account.timestamp));
         let mut merged: Vec<wire::Account> = Vec::with_capacity(accounts.len());
         for account in accounts {
@@ -483,8 +485,10 @@ impl Gateway {
         Self::set_audit_subject(|| {
             describe_accounts(&wire::Ids { ids: filter.account_id.into_iter().collect() })
         });
-        let (query, shards) =
-            (&ShardQuery::AccountTransfers(filter), self.home_shards(records::wide(filter.account_id))?);
+        let (query, shards) = (
+            &ShardQuery::AccountTransfers(filter),
+            self.home_shards(records::u128_from_wire(filter.account_id))?,
+        );
         let requests = shards.iter().map(|home| self.read_shard(*home, query, call));
         let mut found: Vec<wire::FoundTransfer> = Vec::new();
         for response in join_all(requests).await {
@@ -509,7 +513,7 @@ impl Gateway {
         if self.caller_reading_scope(Operation::ReadAccounts).is_none() {
             return Ok(true);
         }
-        let ids = wire::Ids { ids: vec![records::halves(account).unwrap_or_default()] };
+        let ids = wire::Ids { ids: vec![records::u128_to_wire(account).unwrap_or_default()] };
         Ok(self.lookup_accounts(&ids, call).await?.found.iter().any(|found| found.account.is_some()))
     }
 
@@ -519,7 +523,7 @@ impl Gateway {
         filter: wire::AccountFilter,
         call: &CallContext,
     ) -> Result<wire::BalanceLines, ServeError> {
-        let account = records::wide(filter.account_id);
+        let account = records::u128_from_wire(filter.account_id);
         Self::set_audit_subject(|| format!("account {account}"));
         if !self.is_account_in_scope(account, call).await? {
             return Ok(wire::BalanceLines::default());
@@ -566,7 +570,7 @@ pub(super) const AUDITED_IDS_MAX: usize = 100;
 
 /// Describes the ids of a query for the audit stream.
 pub(super) fn describe_wire_ids(kind: &str, ids: &wire::Ids) -> String {
-    describe_ids(kind, &ids.ids.iter().map(|id| records::wide(Some(*id))).collect::<Vec<_>>())
+    describe_ids(kind, &ids.ids.iter().map(|id| records::u128_from_wire(Some(*id))).collect::<Vec<_>>())
 }
 
 /// Describes a list of ids of any type for the audit stream.
@@ -582,7 +586,8 @@ pub(super) fn describe_ids(kind: &str, ids: &[impl Display]) -> String {
 fn describe_transfers(ids: &wire::Ids, transfers: &wire::Transfers) -> String {
     let found = transfers.found.iter().filter_map(|found| found.transfer).take(AUDITED_IDS_MAX);
     let sides = found.flat_map(|transfer| [transfer.debit_account_id, transfer.credit_account_id]);
-    let accounts: BTreeSet<u128> = sides.map(records::wide).filter(|account| *account != 0).collect();
+    let accounts: BTreeSet<u128> =
+        sides.map(records::u128_from_wire).filter(|account| *account != 0).collect();
     let accounts: Vec<u128> = accounts.into_iter().collect();
     let names = [describe_wire_ids("transfer", ids), describe_ids("account", &accounts)];
     names.into_iter().filter(|name| !name.is_empty()).collect::<Vec<_>>().join(", ")
@@ -631,10 +636,10 @@ pub(super) fn sum_bank_account_parts(
     other: &wire::Account,
 ) -> Result<wire::Account, ServeError> {
     let add = |one: Option<wire::Uint128>, other: Option<wire::Uint128>| {
-        let sum = records::wide(one).checked_add(records::wide(other));
+        let sum = records::u128_from_wire(one).checked_add(records::u128_from_wire(other));
         let overflow =
             || ServeError::Rejected("the parts of an account add up to more than 2^128".to_owned());
-        sum.map(records::halves).ok_or_else(overflow)
+        sum.map(records::u128_to_wire).ok_or_else(overflow)
     };
     Ok(wire::Account {
         debits_pending: add(one.debits_pending, other.debits_pending)?,

@@ -64,7 +64,7 @@ async_service! {
     impl Batches for Gateway {
         async fn order(&self, request: Request<wire::BatchOrder>) -> RpcReply<wire::BatchReply> {
             let call = CallContext::from_metadata(request.metadata());
-            let command = batches::order(request.into_inner()).ok_or_else(|| {
+            let command = batches::decode_batch_command(request.into_inner()).ok_or_else(|| {
                 Status::invalid_argument("order: missing, or not supported by this release")
             })?;
             if !self.context.router.directory().is_initialised() {
@@ -113,7 +113,7 @@ async_service! {
         async fn read_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::TextsPiece> {
             let call = CallContext::from_metadata(request.metadata());
             let query = request.into_inner();
-            Self::set_audit_subject(|| format!("texts of payment file {:x}", records::wide(query.key)));
+            Self::set_audit_subject(|| format!("texts of payment file {:x}", records::u128_from_wire(query.key)));
             if !self.is_file_visible(query.key, &call).await.map_err(to_grpc_status)? {
                 return Ok(Response::new(wire::TextsPiece::default()));
             }
@@ -199,7 +199,7 @@ impl Gateway {
             BatchOrder::Cancel { key, .. }
             | BatchOrder::Report { key, .. }
             | BatchOrder::Decide { key, .. } => {
-                self.check_file_scope(operation, records::halves(*key), call).await
+                self.check_file_scope(operation, records::u128_to_wire(*key), call).await
             }
             BatchOrder::Begin { .. } => match self.caller_reading_scope(operation) {
                 Some(scope) if !scope.allows_file(0) => {
@@ -241,7 +241,7 @@ impl Gateway {
         key: Option<wire::Uint128>,
         call: &CallContext,
     ) -> Result<Option<wire::BatchFile>, ServeError> {
-        let after = records::halves(records::wide(key).saturating_sub(1));
+        let after = records::u128_to_wire(records::u128_from_wire(key).saturating_sub(1));
         let query = wire::BatchQuery { after, message_id: String::new(), limit: 1 };
         let response = self
             .context
@@ -390,7 +390,7 @@ impl Gateway {
         query: wire::MovedQuery,
         call: &CallContext,
     ) -> Result<wire::MovedReply, ServeError> {
-        Self::set_audit_subject(|| format!("loan {}", records::wide(query.loan)));
+        Self::set_audit_subject(|| format!("loan {}", records::u128_from_wire(query.loan)));
         let mut found = wire::MovedReply {
             account_id: None,
             amounts: vec![wire::MovedAmount::default(); query.events.len()],
@@ -402,7 +402,7 @@ impl Gateway {
                 return Ok(found);
             }
         }
-        let shards = self.shards_of_object(IdKind::Loan, records::wide(query.loan), call).await?;
+        let shards = self.shards_of_object(IdKind::Loan, records::u128_from_wire(query.loan), call).await?;
         for (_group, response) in self.query_shards(shards, &ShardQuery::Moved(query), call).await? {
             let part: wire::MovedReply = peer_request::decode_message(response)?;
             if part.account_id.is_some() && part.amounts.len() == found.amounts.len() {

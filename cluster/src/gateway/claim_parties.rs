@@ -14,7 +14,7 @@ use fen_book::agreement::status::AgreementStatus;
 use fen_book::customer::CustomerState;
 use fen_book::home::{Home, home};
 use fen_book::receivables::order::{ReceivableAction, ReceivableOrder};
-use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id};
+use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
 use fen_book::{AccountId, Behaviour, CreateTransferStatus as Status, TransferId};
 use fen_json::agreement_reply::{AgreementsResponse, DepositResponse};
 use fen_json::receivables::AssignmentResponse;
@@ -66,7 +66,8 @@ fn is_reversal_of(operation: &ReceivableOrder, sale: &AssignmentResponse) -> boo
         && sale.to_account_id == assignment.from.to_string();
     let sale_id = sale.id.parse().ok().filter(|_| is_opposite).map(TransferId::new);
     sale_id.is_some_and(|sale_id| {
-        (0..REVERSAL_ATTEMPTS_MAX).any(|attempt| further_reversal_id(sale_id, attempt).get() == assignment.id)
+        (0..REVERSAL_ATTEMPTS_MAX)
+            .any(|attempt| reversal_id_after_rejections(sale_id, attempt).get() == assignment.id)
     })
 }
 

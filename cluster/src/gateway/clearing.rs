@@ -175,7 +175,7 @@ impl Gateway {
         let mut descriptions = Vec::new();
         for account in accounts {
             let filter = wire::AccountFilter {
-                account_id: records::halves(account),
+                account_id: records::u128_to_wire(account),
                 limit: u32::try_from(EVENTS_MAX).unwrap_or(u32::MAX),
                 debits: true,
                 credits: true,
@@ -195,7 +195,7 @@ impl Gateway {
             let ids = candidates
                 .iter()
                 .take(EVENTS_MAX)
-                .filter_map(|candidate| records::halves(candidate.leg))
+                .filter_map(|candidate| records::u128_to_wire(candidate.leg))
                 .collect();
             let query = ShardQuery::Transfers(wire::Ids { ids });
             let Ok(responses) = self.query_all_shards(&query, call).await else { continue };
@@ -230,7 +230,7 @@ impl OneSidedTransfer {
     fn has_counterpart_in(&self, account: u128, found: &[wire::Transfer]) -> bool {
         found.iter().any(|record| {
             let other = if self.has_arrived { record.credit_account_id } else { record.debit_account_id };
-            records::wide(record.id) == self.leg && records::wide(other) == account
+            records::u128_from_wire(record.id) == self.leg && records::u128_from_wire(other) == account
         })
     }
 }
@@ -252,13 +252,14 @@ fn find_one_sided_transfers(
         }
         for record in records() {
             let flags = TransferFlags::from_bits(u16::try_from(record.flags).unwrap_or(0));
-            let (id, pending) = (records::wide(record.id), records::wide(record.pending_id));
+            let (id, pending) =
+                (records::u128_from_wire(record.id), records::u128_from_wire(record.pending_id));
             let posts = flags.contains(TransferFlags::POST_PENDING_TRANSFER);
             let moves =
                 posts || !flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER));
             if flags.contains(TransferFlags::TO_OTHER_SHARD) {
                 sent.insert(id, (id, record));
-            } else if moves && records::wide(record.credit_account_id) == account {
+            } else if moves && records::u128_from_wire(record.credit_account_id) == account {
                 sent.insert(step_id(TransferId::new(pending), Step::Leg).get(), (pending, record));
             } else if moves {
                 arrived.insert(if posts { pending } else { id }, record);
@@ -266,7 +267,7 @@ fn find_one_sided_transfers(
         }
     }
     let steps = parts.iter().filter_map(|(_, part)| part.cut.as_ref()).flat_map(|cut| &cut.steps);
-    let pending_legs: BTreeSet<u128> = steps.map(|step| records::wide(step.leg)).collect();
+    let pending_legs: BTreeSet<u128> = steps.map(|step| records::u128_from_wire(step.leg)).collect();
     let is_conclusive = |leg: &u128, timestamp: u64| timestamp > oldest && !pending_legs.contains(leg);
     let credits = arrived
         .iter()
@@ -274,8 +275,8 @@ fn find_one_sided_transfers(
     let credits = credits.map(|(leg, record)| {
         let message = format!(
             "shard {target} has credited {} to account {} at {}, and shard {source} has no debit for it",
-            records::wide(record.amount),
-            records::wide(record.credit_account_id),
+            records::u128_from_wire(record.amount),
+            records::u128_from_wire(record.credit_account_id),
             format_time(record.timestamp)
         );
         OneSidedTransfer { leg: *leg, has_arrived: true, message }
@@ -286,8 +287,8 @@ fn find_one_sided_transfers(
     let debits = debits.map(|(leg, (transfer, record))| {
         let message = format!(
             "shard {source} has debited transfer {transfer}, {} from account {} at {}, and shard {target} has no credit for it",
-            records::wide(record.amount),
-            records::wide(record.debit_account_id),
+            records::u128_from_wire(record.amount),
+            records::u128_from_wire(record.debit_account_id),
             format_time(record.timestamp)
         );
         OneSidedTransfer { leg: *leg, has_arrived: false, message }
@@ -317,22 +318,22 @@ fn reconcile_clearing_accounts(
     let mut accounts: BTreeMap<u128, ClearingAccountSides> = BTreeMap::new();
     for part in parts.iter().flat_map(|(_, part)| &part.accounts) {
         let Some(account) = &part.account else { continue };
-        let sides = accounts.entry(records::wide(account.id)).or_default();
-        sides.debits = sides.debits.wrapping_add(records::wide(account.debits_posted));
-        sides.credits = sides.credits.wrapping_add(records::wide(account.credits_posted));
+        let sides = accounts.entry(records::u128_from_wire(account.id)).or_default();
+        sides.debits = sides.debits.wrapping_add(records::u128_from_wire(account.debits_posted));
+        sides.credits = sides.credits.wrapping_add(records::u128_from_wire(account.credits_posted));
         sides.sent.add_reported_totals(part.settled, &part.mark);
         sides.arrived.add_reported_totals(part.arrived, &part.arrived_mark);
     }
     for step in parts.iter().filter_map(|(_, part)| part.cut.as_ref()).flat_map(|cut| &cut.steps) {
-        let sides = accounts.entry(records::wide(step.account)).or_default();
-        let leg = TransferId::new(records::wide(step.leg));
-        match (step.posted, applied_steps.get(&records::wide(step.record))) {
+        let sides = accounts.entry(records::u128_from_wire(step.account)).or_default();
+        let leg = TransferId::new(records::u128_from_wire(step.leg));
+        match (step.posted, applied_steps.get(&records::u128_from_wire(step.record))) {
             (None, Some(amount)) => {
                 sides.credits = sides.credits.wrapping_add(*amount);
                 sides.sent.add_transfer(leg, Amount::new(*amount));
             }
             (Some(posted), None) => {
-                let posted = records::wide(Some(posted));
+                let posted = records::u128_from_wire(Some(posted));
                 sides.debits = sides.debits.wrapping_add(posted);
                 sides.arrived.add_transfer(leg, Amount::new(posted));
             }
@@ -381,9 +382,9 @@ mod tests {
         let part = |debits: u128, credits: u128, sent: (u64, u8), arrived: (u64, u8)| wire::ClearingPart {
             accounts: vec![wire::ClearingAccount {
                 account: Some(wire::Account {
-                    id: records::halves(id),
-                    debits_posted: records::halves(debits),
-                    credits_posted: records::halves(credits),
+                    id: records::u128_to_wire(id),
+                    debits_posted: records::u128_to_wire(debits),
+                    credits_posted: records::u128_to_wire(credits),
                     ..wire::Account::default()
                 }),
                 settled: sent.0,
@@ -419,11 +420,11 @@ mod tests {
         let transfer =
             |id: u128, pending: u128, sides: (u128, u128), flags: TransferFlags| wire::FoundTransfer {
                 transfer: Some(wire::Transfer {
-                    id: records::halves(id),
-                    pending_id: records::halves(pending),
-                    debit_account_id: records::halves(sides.0),
-                    credit_account_id: records::halves(sides.1),
-                    amount: records::halves(77),
+                    id: records::u128_to_wire(id),
+                    pending_id: records::u128_to_wire(pending),
+                    debit_account_id: records::u128_to_wire(sides.0),
+                    credit_account_id: records::u128_to_wire(sides.1),
+                    amount: records::u128_to_wire(77),
                     flags: u32::from(flags.bits()),
                     timestamp: 1_766_217_226_000_000_000,
                     ..wire::Transfer::default()

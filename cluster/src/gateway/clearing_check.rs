@@ -56,11 +56,12 @@ impl Gateway {
                 let found: wire::Transfers = peer_request::decode_message(response.bytes)?;
                 // A payment has the same id on both sides. The payee's record is the applied step.
                 let is_leg = |record: &wire::Transfer| {
-                    is_clearing(AccountId::new(records::wide(record.debit_account_id)))
+                    is_clearing(AccountId::new(records::u128_from_wire(record.debit_account_id)))
                 };
                 let records = found.found.into_iter().filter_map(|found| found.transfer).filter(is_leg);
                 for record in records.filter(|record| record.timestamp <= cut.clock) {
-                    applied_steps.insert(records::wide(record.id), records::wide(record.amount));
+                    applied_steps
+                        .insert(records::u128_from_wire(record.id), records::u128_from_wire(record.amount));
                 }
             }
         }
@@ -71,19 +72,23 @@ impl Gateway {
 fn find_imbalances(cuts: &ConsistentCutsByShard, applied: &AppliedCrossShardSteps) -> ClearingImbalances {
     let mut sides = ClearingImbalances::new();
     let mut add = |account, sent: u128, arrived: u128| {
-        let sum = sides.entry(records::wide(account)).or_default();
+        let sum = sides.entry(records::u128_from_wire(account)).or_default();
         *sum = (sum.0.wrapping_add(sent), sum.1.wrapping_add(arrived));
     };
     for account in cuts.iter().flat_map(|(_, cut)| &cut.accounts) {
-        add(account.id, records::wide(account.credits_posted), records::wide(account.debits_posted));
+        add(
+            account.id,
+            records::u128_from_wire(account.credits_posted),
+            records::u128_from_wire(account.debits_posted),
+        );
     }
     for step in cuts.iter().flat_map(|(_, cut)| &cut.steps) {
-        let applied_amount = applied.get(&records::wide(step.record)).copied();
+        let applied_amount = applied.get(&records::u128_from_wire(step.record)).copied();
         match (step.posted, applied_amount) {
             // Arrived at the target, but not yet posted by the source.
             (None, Some(amount)) => add(step.account, amount, 0),
             // Posted by the source, but not yet by the target.
-            (Some(posted), None) => add(step.account, 0, records::wide(Some(posted))),
+            (Some(posted), None) => add(step.account, 0, records::u128_from_wire(Some(posted))),
             (None, None) | (Some(_), Some(_)) => {}
         }
     }
@@ -110,21 +115,21 @@ mod tests {
 
     #[test]
     fn in_flight_steps_are_not_reported_as_imbalances() {
-        let account = records::halves(clearing_account(1, 2, LedgerCode::new(156)).unwrap().get());
+        let account = records::u128_to_wire(clearing_account(1, 2, LedgerCode::new(156)).unwrap().get());
         let cut = |sent: u128, arrived: u128, steps: Vec<wire::CutStep>| wire::PictureCut {
             clock: 1,
             accounts: vec![wire::Account {
                 id: account,
-                credits_posted: records::halves(sent),
-                debits_posted: records::halves(arrived),
+                credits_posted: records::u128_to_wire(sent),
+                debits_posted: records::u128_to_wire(arrived),
                 ..wire::Account::default()
             }],
             steps,
         };
         let step = |record: u128, posted: u128| wire::CutStep {
             account,
-            record: records::halves(record),
-            posted: records::halves(posted),
+            record: records::u128_to_wire(record),
+            posted: records::u128_to_wire(posted),
             leg: None,
         };
         let check = |source, target, applied: &[(u128, u128)]| {

@@ -172,8 +172,10 @@ async fn fetch_account_codes(
         }
     }
     for (group, indices) in indices {
-        let ids =
-            indices.iter().map(|index| records::halves(accounts[*index].get()).unwrap_or_default()).collect();
+        let ids = indices
+            .iter()
+            .map(|index| records::u128_to_wire(accounts[*index].get()).unwrap_or_default())
+            .collect();
         let request = PeerRequest::Read(ShardQuery::Accounts(wire::Ids { ids }));
         let part: wire::Accounts =
             peer_request::decode_message(router.request_from_leader(group, &request, deadline).await?.bytes)?;
@@ -212,7 +214,7 @@ async fn fetch_rejection_from_target(
     target: u32,
     deadline: Instant,
 ) -> Result<PackedResult, ServeError> {
-    let ids = wire::Ids { ids: vec![records::halves(transfer.id.get()).unwrap_or_default()] };
+    let ids = wire::Ids { ids: vec![records::u128_to_wire(transfer.id.get()).unwrap_or_default()] };
     let response = router
         .request_from_leader(GroupId(target), &PeerRequest::Read(ShardQuery::Verdicts(ids)), deadline)
         .await?;

@@ -381,7 +381,7 @@ impl Gateway {
                     .query_all_shards_and_decode::<wire::Ids>(&request, &call.with_leader_only_reads())
                     .await?
                 {
-                    found.extend(local_ids.ids.into_iter().map(|id| records::wide(Some(id))));
+                    found.extend(local_ids.ids.into_iter().map(|id| records::u128_from_wire(Some(id))));
                 }
                 Ok(found == ids)
             }

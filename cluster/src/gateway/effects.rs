@@ -22,7 +22,7 @@ use fen_access::request::ProposalEffect;
 use fen_api::{records as packed, wire};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::customer::CustomerRecord;
-use fen_book::loan::order::{DUE, LoanAction, LoanOrder, Reschedule};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOrder, Reschedule};
 use fen_book::operations::LoanPaymentDirection;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, BusinessDate, ChainEnd, LimitChange, Transfer,
@@ -133,7 +133,7 @@ fn owed_today(loan: &Value) -> i128 {
 
 /// Returns an account's balance from its owner's point of view.
 fn balance_from_owner_view(account: &wire::Account) -> i128 {
-    let signed = |amount| i128::try_from(packed::wide(amount)).unwrap_or(i128::MAX);
+    let signed = |amount| i128::try_from(packed::u128_from_wire(amount)).unwrap_or(i128::MAX);
     signed(account.credits_posted).saturating_sub(signed(account.debits_posted))
 }
 
@@ -273,7 +273,7 @@ impl VisibleAccountsAndLoans {
     fn loan_effects(&self, operation: &LoanOrder) -> Vec<ProposalEffect> {
         let (loan, account) = (self.loans.get(&operation.loan_id), self.loan_operation_account(operation));
         let amount = classify_loan_event(&operation.act).2;
-        if amount == DUE {
+        if amount == ALL_AMOUNTS_DUE {
             return Vec::new();
         }
         let amount = i128::try_from(amount.get()).unwrap_or(i128::MAX);
@@ -386,7 +386,7 @@ impl Gateway {
             self.lookup_positions(&request, call).await.map(|found| found.found).unwrap_or_default()
         };
         let to_entry = |(id, position): (u128, wire::Position)| {
-            Some((id, (position.account?, packed::wide(position.limit))))
+            Some((id, (position.account?, packed::u128_from_wire(position.limit))))
         };
         let accounts: BTreeMap<u128, _> = account_ids.into_iter().zip(found).filter_map(to_entry).collect();
         let mut agreement_accounts = all(|subjects| &subjects.agreement_accounts);
@@ -552,7 +552,10 @@ impl Gateway {
         }
         let mut details = Vec::new();
         if let CommandContent::Orders(orders) = content {
-            for order in orders.iter().filter(|order| order.act.amount().is_none_or(|amount| amount == DUE)) {
+            for order in orders
+                .iter()
+                .filter(|order| order.act.amount().is_none_or(|amount| amount == ALL_AMOUNTS_DUE))
+            {
                 let (amount, (ledger, _)) =
                     (facts.amount_moved_by(order), facts.loan_ledger_and_product(order, 0));
                 if !amount.is_zero() {
@@ -626,7 +629,7 @@ impl VisibleAccountsAndLoans {
         let account = self.loan_operation_account(event);
         let name = operation.name().replace('_', " ");
         let ledger = self.ledger_of_account(account);
-        let amount_text = if amount.is_zero() || amount == DUE {
+        let amount_text = if amount.is_zero() || amount == ALL_AMOUNTS_DUE {
             String::new()
         } else if ledger == 0 {
             format!(" of {amount} in minor units")

@@ -6,7 +6,7 @@ use crate::error::ServeError;
 use crate::shard::kind;
 use bytes::Bytes;
 use fen_api::{records, replies, wire};
-use fen_book::loan::command::ORDERS_MAX;
+use fen_book::loan::command::LOAN_OPERATIONS_MAX;
 use fen_book::{Account, CreateAccountStatus, CreateTransferStatus, Outcome, Position, Timestamp, Transfer};
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::loans::LoanEventRequest;
@@ -72,7 +72,7 @@ fn require_decoded<T>(decoded: Option<Vec<T>>) -> Result<Vec<T>, ServeError> {
 }
 
 pub(super) fn to_wire_ids(ids: impl Iterator<Item = u128>) -> wire::Ids {
-    wire::Ids { ids: ids.map(|id| records::halves(id).unwrap_or_default()).collect() }
+    wire::Ids { ids: ids.map(|id| records::u128_to_wire(id).unwrap_or_default()).collect() }
 }
 
 fn decode_outcomes<S>(
@@ -196,7 +196,8 @@ impl Gateway {
         let mut results = Vec::with_capacity(events.len());
         let mut events = events.into_iter();
         while events.len() > 0 {
-            let orders = events.by_ref().take(ORDERS_MAX).map(LoanEventRequest::into_command).collect();
+            let orders =
+                events.by_ref().take(LOAN_OPERATIONS_MAX).map(LoanEventRequest::into_command).collect();
             results
                 .extend(self.submit_loan_commands(orders, call).await?.into_iter().map(ResultWithStatusName));
         }

@@ -29,7 +29,7 @@ use std::fmt::Write as _;
 use tonic::{Request, Response, Status};
 
 /// Maximum and default number of results of one search.
-const SEARCH_RESULTS_MAX: u32 = fen_ledger::search::FOUND_MAX;
+const SEARCH_RESULTS_MAX: u32 = fen_ledger::search::SEARCH_LIMIT_MAX;
 
 fn invalid_cursor(reason: &str) -> ServeError {
     ServeError::Rejected(format!("invalid cursor: {reason}: pass the value of `next` unchanged"))
@@ -42,8 +42,9 @@ fn describe_transfer_search(request: &wire::TransferSearch) -> String {
         ("paid by account", request.debit_account_id),
         ("paid to account", request.credit_account_id),
     ];
-    let labels =
-        accounts.iter().filter_map(|(label, id)| Some(format!("{label} {}", records::wide(Some((*id)?)))));
+    let labels = accounts
+        .iter()
+        .filter_map(|(label, id)| Some(format!("{label} {}", records::u128_from_wire(Some((*id)?)))));
     let labels: Vec<String> = labels.collect();
     if labels.is_empty() {
         "a search of all transfers".to_owned()
@@ -233,7 +234,7 @@ impl Gateway {
             for part in part.own {
                 let account = part.account.ok_or_else(malformed_response)?;
                 let position = SearchCursor { timestamp: account.timestamp, shard };
-                bank_accounts.entry(records::wide(account.id)).or_default().push((
+                bank_accounts.entry(records::u128_from_wire(account.id)).or_default().push((
                     position,
                     account,
                     part.is_within,
@@ -268,7 +269,7 @@ impl Gateway {
         if let Some(scope) = self.caller_reading_scope(Operation::ReadSums) {
             request.ledger = scope.resolve_ledger_filter(request.ledger)?;
         }
-        if let Some(account) = request.account_id.map(|id| records::wide(Some(id))) {
+        if let Some(account) = request.account_id.map(|id| records::u128_from_wire(Some(id))) {
             Self::set_audit_subject(|| format!("account {account}"));
             // A customer's turnover is not a bank-level aggregate, so it needs the permission to read
             // transfers.
@@ -278,7 +279,7 @@ impl Gateway {
         }
         let query = ShardQuery::Turnover(request);
         let groups = match request.account_id {
-            Some(id) => self.home_shards(records::wide(Some(id)))?,
+            Some(id) => self.home_shards(records::u128_from_wire(Some(id)))?,
             None => self.home_shards(u128::MAX)?,
         };
         let queries = groups.iter().map(|group| self.read_shard(*group, &query, call));

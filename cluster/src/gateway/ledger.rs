@@ -154,7 +154,7 @@ service! {
         let call = CallContext::from_metadata(request.metadata());
         let query = request.into_inner();
         let statement = self.loan_statement(query, &call).await.map_err(to_grpc_status)?;
-        let not_found = || Status::not_found(format!("loan {} does not exist", records::wide(query.loan_id)));
+        let not_found = || Status::not_found(format!("loan {} does not exist", records::u128_from_wire(query.loan_id)));
         Ok(Self::build_read_response(statement.ok_or_else(not_found)?, &call))
     }
 

@@ -42,7 +42,7 @@ impl Gateway {
         command: &[u8],
         call: &CallContext,
     ) -> Result<wire::LoanReply, ServeError> {
-        if AgreementCommand::is_one(command) {
+        if AgreementCommand::is_agreement_command(command) {
             let results = self.execute_agreement_command(command, call).await?;
             return Ok(wire::LoanReply { results, day_end: None });
         }
@@ -399,7 +399,7 @@ fn decode_shards_by_loan_id(responses: &ShardResponses) -> Result<BTreeMap<u128,
     let mut shards = BTreeMap::new();
     for (group, response) in responses {
         let found: wire::Ids = peer_request::decode_message(response.clone())?;
-        shards.extend(found.ids.into_iter().map(|id| (records::wide(Some(id)), *group)));
+        shards.extend(found.ids.into_iter().map(|id| (records::u128_from_wire(Some(id)), *group)));
     }
     Ok(shards)
 }
@@ -419,10 +419,10 @@ fn require_behaviour(directory: &Directory, needs: Behaviour) -> Result<(), Serv
 /// Returns the status with which every shard would reject a product, in the book's order of checks. The
 /// cluster directory must not store such a product, because it would block all later products forever.
 fn product_rejection(directory: &Directory, product: &Product) -> Option<ProductStatus> {
-    use fen_book::loan::control::product_bits;
+    use fen_book::loan::control::control_account_product_bits;
     let existing = directory.latest_product(product.id);
     let changes_ledger = existing.is_some_and(|existing| existing.ledger != product.ledger.get());
-    let contradiction = product.first_contradiction();
+    let contradiction = product.first_validation_error();
     if changes_ledger && contradiction.is_none_or(|status| status > ProductStatus::LedgerMustNotChange) {
         return Some(ProductStatus::LedgerMustNotChange);
     }
@@ -439,7 +439,9 @@ fn product_rejection(directory: &Directory, product: &Product) -> Option<Product
     }
     let collides = |other: &ProductEntry| {
         let id = other.id.parse::<u128>().ok();
-        id.is_some_and(|id| id != product.id && product_bits(id) == product_bits(product.id))
+        id.is_some_and(|id| {
+            id != product.id && control_account_product_bits(id) == control_account_product_bits(product.id)
+        })
     };
     directory.products.iter().any(collides).then_some(ProductStatus::IdCollides)
 }

@@ -231,7 +231,7 @@ mod tests {
     const SAMPLE_ACCOUNT_ID: u128 = (u64::MAX as u128) << 64 | 5;
 
     fn balances_with_debits(debits: u128) -> wire::Balances {
-        wire::Balances { debits_posted: records::halves(debits), ..wire::Balances::default() }
+        wire::Balances { debits_posted: records::u128_to_wire(debits), ..wire::Balances::default() }
     }
 
     /// A shard's part of the account: entries of amount 1 with these timestamps, paged as a real shard would.
@@ -243,9 +243,9 @@ mod tests {
     impl MockShardStatement {
         fn sample_line(&self, index: usize) -> wire::StatementLine {
             let transfer = wire::Transfer {
-                id: records::halves(u128::from(self.number) << 32 | index as u128),
-                debit_account_id: records::halves(SAMPLE_ACCOUNT_ID),
-                amount: records::halves(1),
+                id: records::u128_to_wire(u128::from(self.number) << 32 | index as u128),
+                debit_account_id: records::u128_to_wire(SAMPLE_ACCOUNT_ID),
+                amount: records::u128_to_wire(1),
                 timestamp: self.timestamps[index],
                 ..wire::Transfer::default()
             };
@@ -278,8 +278,8 @@ mod tests {
             let lines: Vec<_> = all.iter().take(limit).map(|index| self.sample_line(*index)).collect();
             let next = if all.len() > limit { "more".to_owned() } else { String::new() };
             let account = wire::Account {
-                id: records::halves(SAMPLE_ACCOUNT_ID),
-                debits_posted: records::halves(self.timestamps.len() as u128),
+                id: records::u128_to_wire(SAMPLE_ACCOUNT_ID),
+                debits_posted: records::u128_to_wire(self.timestamps.len() as u128),
                 ..wire::Account::default()
             };
             wire::Statement {
@@ -300,7 +300,7 @@ mod tests {
         valued_on: Option<&RangeInclusive<i32>>,
     ) -> Vec<(u64, u128)> {
         let mut request = wire::StatementRequest {
-            account_id: records::halves(SAMPLE_ACCOUNT_ID),
+            account_id: records::u128_to_wire(SAMPLE_ACCOUNT_ID),
             newest_first,
             ..wire::StatementRequest::default()
         };
@@ -327,9 +327,12 @@ mod tests {
             assert!(page.lines.len() <= limit);
             let entries: u128 = shards.iter().map(|shard| shard.timestamps.len() as u128).sum();
             assert_eq!(page.closing, Some(balances_with_debits(entries)));
-            assert_eq!(records::wide(page.account.unwrap().debits_posted), entries);
+            assert_eq!(records::u128_from_wire(page.account.unwrap().debits_posted), entries);
             all.extend(page.lines.iter().map(|line| {
-                (line.transfer.unwrap().timestamp, records::wide(line.balances.unwrap().debits_posted))
+                (
+                    line.transfer.unwrap().timestamp,
+                    records::u128_from_wire(line.balances.unwrap().debits_posted),
+                )
             }));
             if page.next.is_empty() {
                 return all;

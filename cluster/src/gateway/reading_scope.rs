@@ -20,7 +20,7 @@ use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult}
 use fen_access::{AccessDenial, EnforcementMode, Operation, Principal};
 use fen_api::{records, wire};
 use fen_book::AccountId;
-use fen_book::loan::control::product_bits;
+use fen_book::loan::control::control_account_product_bits;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ pub(super) struct ReadingScope {
 
 /// Returns the part of a control account's id that identifies its product.
 fn product_of_control_account(account: Option<wire::Uint128>) -> Option<u64> {
-    let account = records::wide(account);
+    let account = records::u128_from_wire(account);
     fen_ledger::control_role(AccountId::new(account))?;
     u64::try_from(account & u128::from(u64::MAX)).ok().map(|lower| lower >> 8)
 }
@@ -68,7 +68,8 @@ impl Gateway {
         };
         if all.clone().any(|product| hidden(&product)) {
             let visible = all.filter(|(ledger, product)| scope.allows_ledger_and_product(*ledger, *product));
-            scope.products = Some(visible.map(|(_, product)| product_bits(product)).collect());
+            scope.products =
+                Some(visible.map(|(_, product)| control_account_product_bits(product)).collect());
         }
         Some(scope)
     }
@@ -214,6 +215,6 @@ impl ReadingScope {
 
     /// Returns whether a product's totals may be read.
     pub(super) fn allows_product(&self, product: Option<wire::Uint128>, ledger: u32) -> bool {
-        self.allows_ledger_and_product(ledger, records::wide(product))
+        self.allows_ledger_and_product(ledger, records::u128_from_wire(product))
     }
 }

@@ -25,7 +25,7 @@ use fen_book::home::{Home, home};
 use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::receivables::order::{ReceivableAction, ReceivableOrder};
 use fen_book::receivables::status::ReceivableStatus;
-use fen_book::receivables::{DUE_CODE, RECOURSE_CODE, SALE_CODE};
+use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, SALE_CODE};
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{
     AccountId, Behaviour, BusinessDate, CreateTransferStatus, Transfer, TransferFlags, TransferId,
@@ -194,7 +194,7 @@ impl Gateway {
         accounts: BTreeSet<u128>,
         call: &CallContext,
     ) -> Result<BTreeMap<u128, u32>, ServeError> {
-        let ids = accounts.iter().map(|id| records::halves(*id).unwrap_or_default()).collect();
+        let ids = accounts.iter().map(|id| records::u128_to_wire(*id).unwrap_or_default()).collect();
         let ids = wire::Ids { ids };
         let found =
             Arc::new(Caller::cluster_internal()).run_in_scope(self.lookup_accounts(&ids, call)).await?.found;
@@ -414,7 +414,8 @@ impl Gateway {
         if orders.is_empty() {
             return Ok(payments);
         }
-        let is_due = |payment: &&Transfer| matches!(payment.code.get(), DUE_CODE | RECOURSE_CODE);
+        let is_due =
+            |payment: &&Transfer| matches!(payment.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE);
         let is_posted = |payment: &&Transfer| payments.get(&payment.id.get()).copied().is_some_and(is_paid);
         self.set_value_dates(due.iter().filter(is_due).filter(is_posted).collect(), call).await?;
         let body = Bytes::from(AgreementCommand::Orders(orders).encode());

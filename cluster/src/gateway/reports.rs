@@ -140,7 +140,7 @@ impl Gateway {
         request: wire::StatementRequest,
         call: &CallContext,
     ) -> Result<wire::Statement, ServeError> {
-        let account = records::wide(request.account_id);
+        let account = records::u128_from_wire(request.account_id);
         Self::set_audit_subject(|| format!("account {account}"));
         if !self.is_account_in_scope(account, call).await? {
             return Ok(wire::Statement::default());
@@ -213,7 +213,7 @@ impl Gateway {
         request: wire::LoanStatementRequest,
         call: &CallContext,
     ) -> Result<Option<wire::LoanStatement>, ServeError> {
-        Self::set_audit_subject(|| format!("loan {}", records::wide(request.loan_id)));
+        Self::set_audit_subject(|| format!("loan {}", records::u128_from_wire(request.loan_id)));
         let ids = wire::Ids { ids: request.loan_id.into_iter().collect() };
         if self.caller_reading_scope(Operation::ReadLoans).is_some() {
             let found = self.lookup_loans(ids.clone(), call).await?.found;
@@ -221,7 +221,8 @@ impl Gateway {
                 return Ok(None);
             }
         }
-        let shards = self.shards_of_object(IdKind::Loan, records::wide(request.loan_id), call).await?;
+        let shards =
+            self.shards_of_object(IdKind::Loan, records::u128_from_wire(request.loan_id), call).await?;
         for (group, response) in self.query_shards(shards, &ShardQuery::LoansHere(ids), call).await? {
             if !decode_shard_response::<wire::Ids>(response)?.ids.is_empty() {
                 return decode_shard_response(
@@ -247,7 +248,7 @@ impl Gateway {
                 balance.include(&reports::line(line).ok_or_else(malformed_response)?);
             }
             for account in part.own {
-                let id = records::wide(account.id);
+                let id = records::u128_from_wire(account.id);
                 let total = bank_accounts
                     .get(&id)
                     .map_or(Ok(account), |other| sum_bank_account_parts(other, &account))?;
@@ -277,7 +278,7 @@ impl Gateway {
             let part = reports::portfolio(&part).ok_or_else(malformed_response)?;
             match &mut total {
                 None => total = Some(part),
-                Some(sum) => reports::include_portfolio(sum, part),
+                Some(sum) => reports::merge_portfolio(sum, part),
             }
         }
         total.ok_or_else(malformed_response)
@@ -304,7 +305,7 @@ fn merge_day_ends(responses: Vec<(GroupId, Bytes)>) -> Result<DayEndStatus, Serv
         let part = reports::day_end(&decode_shard_response(response)?);
         match &mut total {
             None => total = Some(part),
-            Some(sum) => reports::include_day_end(sum, &part),
+            Some(sum) => reports::merge_day_end_status(sum, &part),
         }
     }
     total.ok_or_else(malformed_response)

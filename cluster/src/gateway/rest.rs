@@ -37,7 +37,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use body::FullBody;
 use commands::ParsedCommand;
-use fen_api::{AGE_KEY, ErrorCode, TIMEOUT_METADATA_KEY};
+use fen_api::{ErrorCode, RESPONSE_AGE_METADATA_KEY, TIMEOUT_METADATA_KEY};
 use fen_book::operations::{OperationArea, WriteOperation};
 use fen_json::report::{Report, ReportParameters, ReportRoute};
 use fen_json::{FieldError, FieldPath as Place, Json, quote_large_numbers, write_json_string};
@@ -329,7 +329,9 @@ fn error_response(failure: &ExecuteError) -> Response {
     if status == StatusCode::SERVICE_UNAVAILABLE {
         // `Retry-After` has a resolution of seconds, so a second header gives the precise delay.
         response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
-        response.headers_mut().insert(fen_api::RETRY_KEY, HeaderValue::from(OVERLOAD_RETRY_DELAY_MS));
+        response
+            .headers_mut()
+            .insert(fen_api::RETRY_DELAY_METADATA_KEY, HeaderValue::from(OVERLOAD_RETRY_DELAY_MS));
     }
     if *failure == ServeError::Busy {
         response.extensions_mut().insert(OverloadMarker);
@@ -359,7 +361,7 @@ async fn execute_command(
         Ok(reply) => {
             let mut response = render(reply);
             if let Some(age) = call.staleness_ms() {
-                response.headers_mut().insert(AGE_KEY, HeaderValue::from(age));
+                response.headers_mut().insert(RESPONSE_AGE_METADATA_KEY, HeaderValue::from(age));
             }
             response
         }

@@ -11,7 +11,7 @@ use axum::http::HeaderValue;
 use axum::response::Response;
 use fen_access::EnforcementMode;
 use fen_api::wire::change::What;
-use fen_api::{AGE_KEY, records, wire};
+use fen_api::{RESPONSE_AGE_METADATA_KEY, records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::{Transfer, TransferId};
 use std::collections::BTreeMap;
@@ -40,11 +40,13 @@ pub(super) fn site_rejection_reason(context: &NodeContext, call: &str) -> Option
 /// Adds a standby site's replication lag to the staleness header of a response.
 pub(super) fn add_standby_lag_to_staleness(context: &NodeContext, response: &mut Response) {
     let Some(standby) = context.standby_status(&context.router.directory()) else { return };
-    let replica_age_ms =
-        response.headers().get(AGE_KEY).and_then(|age| age.to_str().ok()?.parse::<u64>().ok());
+    let replica_age_ms = response
+        .headers()
+        .get(RESPONSE_AGE_METADATA_KEY)
+        .and_then(|age| age.to_str().ok()?.parse::<u64>().ok());
     let age = standby.behind_ms.saturating_add(replica_age_ms.unwrap_or(0));
     if let Ok(age) = HeaderValue::from_str(&age.to_string()) {
-        response.headers_mut().insert(AGE_KEY, age);
+        response.headers_mut().insert(RESPONSE_AGE_METADATA_KEY, age);
     }
 }
 

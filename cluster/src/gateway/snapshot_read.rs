@@ -31,7 +31,7 @@ use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::books::cut::sum_by_ledger;
 use crate::shard::kind;
 use bytes::Bytes;
-use fen_api::records::{self, halves, wide};
+use fen_api::records::{self, u128_from_wire, u128_to_wire};
 use fen_api::{reports, wire};
 use fen_book::clearing::is_clearing;
 use fen_book::home::{Home, home};
@@ -86,9 +86,12 @@ impl Gateway {
         let read = ConsistentCutRead { query: ShardQuery::AccountsAtCut, accounts: Some(ids) };
         let part = |part: ShardStateAtCut| {
             let accounts: BTreeMap<u128, wire::Account> =
-                part.accounts.into_iter().map(|account| (wide(account.id), account)).collect();
+                part.accounts.into_iter().map(|account| (u128_from_wire(account.id), account)).collect();
             let found = ids.ids.iter().enumerate().filter_map(|(index, id)| {
-                Some((index, wire::FoundAccount { account: Some(*accounts.get(&wide(Some(*id)))?) }))
+                Some((
+                    index,
+                    wire::FoundAccount { account: Some(*accounts.get(&u128_from_wire(Some(*id)))?) },
+                ))
             });
             let (indexes, found): (Vec<usize>, Vec<wire::FoundAccount>) = found.unzip();
             (indexes, wire::Accounts { found })
@@ -254,7 +257,7 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let mut by_target: BTreeMap<GroupId, Vec<InFlightTransfer>> = BTreeMap::new();
         for transfer in cut.values().flat_map(|part| &part.in_flight) {
-            if let Home::Slot(slot) = home(AccountId::new(wide(transfer.payee)))
+            if let Home::Slot(slot) = home(AccountId::new(u128_from_wire(transfer.payee)))
                 && let Some(target) = directory.shard_of_slot(slot)
             {
                 by_target.entry(target).or_default().push(*transfer);
@@ -269,9 +272,9 @@ impl Gateway {
         let sides = try_join_all(lookups).await?;
         let accounts = cut.values_mut().flat_map(|part| &mut part.accounts);
         let mut accounts: BTreeMap<u128, &mut wire::Account> =
-            accounts.map(|account| (wide(account.id), account)).collect();
+            accounts.map(|account| (u128_from_wire(account.id), account)).collect();
         for (at_payer, at_payee) in sides.into_iter().flatten() {
-            let payer = accounts.get_mut(&wide(at_payer.payer)).ok_or_else(malformed_response)?;
+            let payer = accounts.get_mut(&u128_from_wire(at_payer.payer)).ok_or_else(malformed_response)?;
             payer.debits_pending =
                 replace_balance_component(payer.debits_pending, at_payer.pending, at_payee.pending)?;
             payer.debits_posted =
@@ -306,7 +309,7 @@ impl Gateway {
 fn accounts_by_shard(directory: &Directory, ids: &wire::Ids) -> BTreeMap<GroupId, Vec<wire::Uint128>> {
     let mut accounts: BTreeMap<GroupId, Vec<wire::Uint128>> = BTreeMap::new();
     for id in &ids.ids {
-        let shards: Vec<GroupId> = match home(AccountId::new(wide(Some(*id)))) {
+        let shards: Vec<GroupId> = match home(AccountId::new(u128_from_wire(Some(*id)))) {
             Home::Slot(slot) => directory.shard_of_slot(slot).into_iter().collect(),
             Home::Everywhere => directory.shards.iter().map(|shard| GroupId(shard.group)).collect(),
             Home::Inherited => Vec::new(),
@@ -324,8 +327,10 @@ fn replace_balance_component(
     old: Option<wire::Uint128>,
     new: Option<wire::Uint128>,
 ) -> Result<Option<wire::Uint128>, ServeError> {
-    let replaced = wide(balance).checked_sub(wide(old)).and_then(|rest| rest.checked_add(wide(new)));
-    replaced.map(halves).ok_or_else(malformed_response)
+    let replaced = u128_from_wire(balance)
+        .checked_sub(u128_from_wire(old))
+        .and_then(|rest| rest.checked_add(u128_from_wire(new)));
+    replaced.map(u128_to_wire).ok_or_else(malformed_response)
 }
 
 /// Replaces the parts of each clearing account with their difference, so that a cross-shard transfer counts once.
@@ -333,10 +338,12 @@ fn replace_balance_component(
 fn net_clearing_accounts(parts: &mut [(GroupId, wire::GeneralLedgerPart)]) {
     let mut clearing: BTreeMap<u128, (wire::Account, u128, u128)> = BTreeMap::new();
     for (_, part) in parts.iter_mut() {
-        for account in part.own.extract_if(.., |account| is_clearing(AccountId::new(wide(account.id)))) {
-            let (_, debits, credits) = clearing.entry(wide(account.id)).or_insert((account, 0, 0));
-            *debits = debits.saturating_add(wide(account.debits_posted));
-            *credits = credits.saturating_add(wide(account.credits_posted));
+        for account in
+            part.own.extract_if(.., |account| is_clearing(AccountId::new(u128_from_wire(account.id))))
+        {
+            let (_, debits, credits) = clearing.entry(u128_from_wire(account.id)).or_insert((account, 0, 0));
+            *debits = debits.saturating_add(u128_from_wire(account.debits_posted));
+            *credits = credits.saturating_add(u128_from_wire(account.credits_posted));
         }
     }
     let unsettled = clearing.into_values().filter(|(_, debits, credits)| debits != credits);

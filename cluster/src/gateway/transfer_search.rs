@@ -35,7 +35,7 @@ pub(super) async fn search_transfers(
     if !directory.is_initialised() {
         return Err(not_bootstrapped_error());
     }
-    let wire_ids = ids.iter().map(|id| records::halves(id.get()).unwrap_or_default()).collect();
+    let wire_ids = ids.iter().map(|id| records::u128_to_wire(id.get()).unwrap_or_default()).collect();
     let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids: wire_ids }));
     let mut responses = FuturesUnordered::new();
     for shard in &directory.shards {

@@ -116,7 +116,7 @@ impl Gateway {
             for message in list.entries {
                 let key = message.file.as_ref().and_then(|file| file.key);
                 match batches::entry(message) {
-                    Some(entry) => errors.extend(entry.violated_invariant(records::wide(key))),
+                    Some(entry) => errors.extend(entry.violated_invariant(records::u128_from_wire(key))),
                     None => errors.push("cannot decode a payment file in the registry".to_owned()),
                 }
                 after = key;

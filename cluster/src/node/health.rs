@@ -16,7 +16,7 @@ use crate::node::log_archive::{ArchiveStatus, LogArchiver};
 use crate::peer_request::PeerRequest;
 use crate::shard::kind;
 use bytes::Bytes;
-use fen_api::cluster_status::has_stopped;
+use fen_api::cluster_status::replica_stopped_prefix;
 use fen_api::compat_0_2_0_3::encode_rejected_node;
 use fen_api::findings::{Finding, FindingCode};
 use fen_api::wire;
@@ -158,8 +158,10 @@ impl NodeContext {
                 .on_node(node)
         });
         let stopped = self.stopped_replicas().into_iter().map(|(group, reason)| {
-            let finding =
-                Finding::new(FindingCode::ReplicaStopped, format!("{}: {reason}", has_stopped(group)));
+            let finding = Finding::new(
+                FindingCode::ReplicaStopped,
+                format!("{}: {reason}", replica_stopped_prefix(group)),
+            );
             finding.on_node(self.node.0).in_shard(group)
         });
         rejections.chain(stopped).collect()

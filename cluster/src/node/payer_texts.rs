@@ -118,7 +118,7 @@ impl RemittanceTextStore {
             }
             RemittanceTextsRequest::Read(query) => self.read(&query)?.encode_to_vec().into(),
             RemittanceTextsRequest::List(query) => {
-                let keys = self.list_keys_after(records::wide(query.key), query.of_loans)?;
+                let keys = self.list_keys_after(records::u128_from_wire(query.key), query.of_loans)?;
                 keys_to_wire_ids(keys).encode_to_vec().into()
             }
             RemittanceTextsRequest::Erase(query) => {
@@ -141,7 +141,7 @@ impl RemittanceTextStore {
 
     fn write_chunk(&self, chunk: &wire::TextsPiece) -> io::Result<()> {
         let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
-        let key = records::wide(chunk.key);
+        let key = records::u128_from_wire(chunk.key);
         let end = chunk.offset + chunk.content.len() as u64;
         if key == 0 || chunk.content.is_empty() || chunk.content.len() > CHUNK_BYTES_MAX || end > chunk.size {
             return Err(invalid_input_error(
@@ -212,7 +212,9 @@ impl RemittanceTextStore {
     }
 
     fn read(&self, query: &wire::TextsQuery) -> io::Result<wire::TextsPiece> {
-        let Some(file) = self.open(records::wide(query.key))? else { return Ok(wire::TextsPiece::default()) };
+        let Some(file) = self.open(records::u128_from_wire(query.key))? else {
+            return Ok(wire::TextsPiece::default());
+        };
         let size = file.size()?;
         let offset = query.offset.min(size);
         let length = query.length.min(size - offset).min(CHUNK_BYTES_MAX as u64);
@@ -235,7 +237,7 @@ impl RemittanceTextStore {
 
     fn erase(&self, query: &wire::TextsQuery) -> io::Result<()> {
         let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
-        let key = records::wide(query.key);
+        let key = records::u128_from_wire(query.key);
         if query.length > 0 {
             return self.erase_range(key, query.offset, query.length);
         }
@@ -278,7 +280,7 @@ fn overwrite_with_zeros(file: &dyn File, offset: u64, length: u64) -> io::Result
 }
 
 fn keys_to_wire_ids(keys: impl IntoIterator<Item = u128>) -> wire::Ids {
-    wire::Ids { ids: keys.into_iter().map(|key| records::halves(key).unwrap_or_default()).collect() }
+    wire::Ids { ids: keys.into_iter().map(|key| records::u128_to_wire(key).unwrap_or_default()).collect() }
 }
 
 #[cfg(test)]
@@ -287,7 +289,7 @@ mod tests {
     use fen_store::disk::MemoryDisk;
 
     fn sample_chunk(offset: u64, content: &[u8], size: u64) -> wire::TextsPiece {
-        let key = records::halves(7);
+        let key = records::u128_to_wire(7);
         wire::TextsPiece { key, has_loans: true, offset, content: content.to_vec(), size }
     }
 
@@ -296,7 +298,7 @@ mod tests {
         let store = RemittanceTextStore::new(Arc::new(MemoryDisk::new()), Executor::Threads);
         let read = |offset, length| {
             store
-                .read(&wire::TextsQuery { key: records::halves(7), offset, length, of_loans: false })
+                .read(&wire::TextsQuery { key: records::u128_to_wire(7), offset, length, of_loans: false })
                 .unwrap()
         };
         assert!(store.write_chunk(&sample_chunk(4, b"Li", 6)).is_err(), "the first chunk is missing");
@@ -308,7 +310,7 @@ mod tests {
         assert_eq!((read(2, 9).content, read(9, 9).content), (b"naLi".to_vec(), Vec::new()));
         assert_eq!(store.list_keys_after(0, true).unwrap(), [7].into());
         assert_eq!(store.list_keys_after(7, false).unwrap(), BTreeSet::new());
-        let part = wire::TextsQuery { key: records::halves(7), offset: 0, length: 4, of_loans: false };
+        let part = wire::TextsQuery { key: records::u128_to_wire(7), offset: 0, length: 4, of_loans: false };
         store.erase(&part).unwrap();
         assert_eq!(read(0, 9).content, b"\0\0\0\0Li");
         assert!(store.erase(&wire::TextsQuery { offset: 4, ..part }).is_err());

@@ -261,7 +261,8 @@ impl ReconcilerRound<'_> {
         group: GroupId,
         command: Vec<u8>,
     ) -> Result<wire::LoanReply, ServeError> {
-        let kind = if AgreementCommand::is_one(&command) { kind::AGREEMENTS } else { kind::LOANS };
+        let kind =
+            if AgreementCommand::is_agreement_command(&command) { kind::AGREEMENTS } else { kind::LOANS };
         let request = PeerRequest::Submit(PackedCommand { kind, body: Bytes::from(command) });
         peer_request::decode_message(self.request_from_leader(group, &request).await?)
     }

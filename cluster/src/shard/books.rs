@@ -142,7 +142,7 @@ impl ShardLedger {
     /// Returns an error if the binary does not support the version.
     pub fn with_behaviour(mut self, behaviour: u16, behaviour_max: u16) -> io::Result<Self> {
         self.behaviour_max = behaviour_max;
-        self.set_behaviour(behaviour)?;
+        self.set_behaviour_version(behaviour)?;
         Ok(self)
     }
 
@@ -152,7 +152,7 @@ impl ShardLedger {
         self.shard.book().behaviour().get()
     }
 
-    fn set_behaviour(&mut self, version: u16) -> io::Result<()> {
+    fn set_behaviour_version(&mut self, version: u16) -> io::Result<()> {
         if version > self.behaviour_max {
             return Err(io::Error::other(format!(
                 "shard {} is at behaviour version {version}, but this release supports at most {}: \
@@ -160,7 +160,7 @@ impl ShardLedger {
                 self.number, self.behaviour_max
             )));
         }
-        self.shard.set_behaviour(Behaviour::new(version));
+        self.shard.set_behaviour_version(Behaviour::new(version));
         Ok(())
     }
 
@@ -374,7 +374,7 @@ impl ShardLedger {
             steps::kind::ACTIVATE_BEHAVIOUR => {
                 let version = <[u8; 2]>::try_from(body)
                     .map_err(|_| invalid_entry_error("a behaviour version must be two bytes"))?;
-                self.set_behaviour(u16::from_le_bytes(version))?;
+                self.set_behaviour_version(u16::from_le_bytes(version))?;
                 Bytes::new()
             }
             steps::kind::REPLACE_GRANTS => self.apply_grants(proposed_time_ns, body)?,
@@ -392,14 +392,14 @@ impl ShardLedger {
             {
                 self.apply_with_local_reservations(proposed_time_ns, number, body)?
             }
-            kind::BEHAVE => {
+            kind::SET_BEHAVIOUR_VERSION => {
                 return Err(invalid_entry_error(
                     "only the cluster directory may change a shard's behaviour version",
                 ));
             }
             _book => replies::pack(&self.timestamp_and_apply(
                 proposed_time_ns,
-                &Command::of_log(number, body).map_err(invalid_entry_error)?,
+                &Command::decode_log_entry(number, body).map_err(invalid_entry_error)?,
             )?),
         };
         self.record_usage(counts, number, &response);

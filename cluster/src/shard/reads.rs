@@ -358,8 +358,8 @@ impl ShardReader<'_> {
                 open.is_reservation() && payees.contains(&open.transfer.credit_account_id)
             }) {
                 reserved.entry(open.transfer.credit_account_id).or_default().push(wire::OpenPending {
-                    id: records::halves(open.transfer.id.get()),
-                    amount: records::halves(open.transfer.amount.get()),
+                    id: records::u128_to_wire(open.transfer.id.get()),
+                    amount: records::u128_to_wire(open.transfer.amount.get()),
                     expires_at: open.expires_at,
                 });
             }
@@ -381,7 +381,7 @@ impl ShardReader<'_> {
         let (found, journal, ids) = self.read_state(tail).await?;
         let found =
             self.proposer.read_journal(move || history::lookup_transfers(&journal, &ids, found)).await?;
-        let found = history::only_transfers(found);
+        let found = history::without_rejected_ids(found);
         let message = |record: &Option<Transfer>| wire::FoundTransfer {
             transfer: record.as_ref().map(records::transfer_message),
         };
@@ -457,12 +457,12 @@ impl ShardReader<'_> {
             let account_loans = |account: &AccountId| book.loans().of_account(*account, book.accounts());
             accounts.iter().flat_map(account_loans).collect::<Vec<_>>()
         });
-        let ids = found.await?.into_iter().map(|id| records::halves(id).unwrap_or_default()).collect();
+        let ids = found.await?.into_iter().map(|id| records::u128_to_wire(id).unwrap_or_default()).collect();
         Ok(encode_protobuf(&wire::Ids { ids }))
     }
 
     async fn read_loan_event_amounts(&self, query: wire::MovedQuery) -> Result<Bytes, ServeError> {
-        let loan = records::wide(query.loan);
+        let loan = records::u128_from_wire(query.loan);
         let view = self.read_state(move |shard| {
             let book = shard.shard().book();
             book.loans().view(loan, book.accounts())
@@ -471,11 +471,11 @@ impl ShardReader<'_> {
         let moved = |event: wire::Uint128| wire::MovedAmount {
             amount: view
                 .as_ref()
-                .and_then(|view| view.event_amount(records::wide(Some(event))))
-                .and_then(|amount| records::halves(amount.get())),
+                .and_then(|view| view.event_amount(records::u128_from_wire(Some(event))))
+                .and_then(|amount| records::u128_to_wire(amount.get())),
         };
         Ok(encode_protobuf(&wire::MovedReply {
-            account_id: view.as_ref().and_then(|view| records::halves(view.account_id.get())),
+            account_id: view.as_ref().and_then(|view| records::u128_to_wire(view.account_id.get())),
             amounts: query.events.into_iter().map(moved).collect(),
             collects_in_full: view.as_ref().is_some_and(|view| view.collects_in_full),
         }))
@@ -503,10 +503,11 @@ impl ShardReader<'_> {
             let loans = shard.shard().book().loans();
             requested_ids
                 .into_iter()
-                .filter(|id| loans.holds(*id) || loans.holds_event(*id))
+                .filter(|id| loans.holds(*id) || loans.contains_event(*id))
                 .collect::<Vec<_>>()
         });
-        let ids = local_ids.await?.into_iter().map(|id| records::halves(id).unwrap_or_default()).collect();
+        let ids =
+            local_ids.await?.into_iter().map(|id| records::u128_to_wire(id).unwrap_or_default()).collect();
         Ok(encode_protobuf(&wire::Ids { ids }))
     }
 }
@@ -551,5 +552,5 @@ fn decode_ids(ids: &wire::Ids) -> Result<Vec<u128>, ServeError> {
             ids.ids.len()
         )));
     }
-    Ok(ids.ids.iter().map(|id| records::wide(Some(*id))).collect())
+    Ok(ids.ids.iter().map(|id| records::u128_from_wire(Some(*id))).collect())
 }

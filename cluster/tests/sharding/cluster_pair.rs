@@ -161,7 +161,7 @@ impl SingleNodeCluster {
         let mut state = Vec::new();
         for account in self.client.lookup_accounts(accounts).await.unwrap().into_iter().flatten() {
             state.push(format!("{:?}", Account { timestamp: Timestamp::ZERO, ..account }));
-            let account_id = records::halves(account.id.get());
+            let account_id = records::u128_to_wire(account.id.get());
             let request = wire::StatementRequest { account_id, limit: 1_000, ..Default::default() };
             let query = statements::read_statement_request(&request);
             let (statement, _next) = self.client.statement(&query, "").await.unwrap().unwrap();

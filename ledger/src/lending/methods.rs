@@ -5,7 +5,7 @@ use super::requests::{LendingError, LoanNumber, LoanRequest, NewLoan, ProductNum
 use crate::{Actor, AsyncLedger, Ledger, LedgerResult};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
-use fen_book::loan::order::{DUE, LoanAction, Reschedule};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, Reschedule};
 use fen_book::loan::product::Product;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
@@ -153,7 +153,7 @@ lending_methods! {
     }
     /// Collects everything that is due from the loan's account.
     repay_due() {
-        repay_action(USE_LOANS_OWN_ACCOUNT, DUE)
+        repay_action(USE_LOANS_OWN_ACCOUNT, ALL_AMOUNTS_DUE)
     }
     /// Collects a repayment from another account.
     repay_from(account: AccountId, amount: Amount) {

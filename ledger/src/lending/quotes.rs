@@ -1,7 +1,7 @@
 //! Queries that show what a loan operation would do, without changing anything.
 
 use super::requests::{LendingError, LoanNumber};
-use crate::past::Past as _;
+use crate::past::HistorySource as _;
 use crate::{Ledger, LedgerResult};
 use fen_book::loan::order::Reschedule;
 use fen_book::loan::quote::{LoanPricing, PayoffQuote};

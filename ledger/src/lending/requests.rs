@@ -1,7 +1,7 @@
 //! The ids, arguments and error of the typed lending methods.
 
 use crate::LedgerError;
-use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
@@ -58,7 +58,7 @@ impl NewLoan {
     }
 
     /// Sets the origination data to store with the loan.
-    pub fn with_facts(self, facts: Facts) -> Self {
+    pub fn with_facts(self, facts: OriginationData) -> Self {
         Self(Opening { facts, ..self.0 })
     }
 

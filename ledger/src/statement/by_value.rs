@@ -10,7 +10,7 @@
 use super::{LINES_MAX, Period, Statement, StatementLine, StatementQuery, statement};
 use crate::cursor::{Cursor, Direction};
 use crate::error::{LedgerResult, dedup_messages};
-use crate::past::Past;
+use crate::past::HistorySource;
 use fen_book::{Amount, Balances, BusinessDate};
 use fen_terms::Day;
 use std::collections::VecDeque;
@@ -75,7 +75,7 @@ impl ValueDatePage {
 
 /// Returns a page of the entries whose value date is in this range.
 pub(super) fn page_by_value_date(
-    history: &impl Past,
+    history: &impl HistorySource,
     request: &StatementQuery,
     (first, last): (BusinessDate, BusinessDate),
 ) -> LedgerResult<Option<Statement>> {

@@ -2,8 +2,8 @@
 
 use crate::world::{CASH_ACCOUNT, DORMANT_ACCOUNT, HistoryFixture, segment, world};
 use fen_ledger::{
-    Account, AccountId, Amount, BusinessDate, Code, Ledger, LedgerCode, LoanCommand, Period, Split,
-    Timestamp, Transfer, TransferFlags, TransferId, TurnoverQuery,
+    Account, AccountId, Amount, BusinessDate, Code, Ledger, LedgerCode, LoanCommand, Period, Timestamp,
+    Transfer, TransferFlags, TransferId, TurnoverGranularity, TurnoverQuery,
 };
 use std::collections::BTreeMap;
 
@@ -124,7 +124,7 @@ fn turnover_is_split_by_day() {
     close_day(20_004);
     pay(16, 8);
     let daily_lines = |period| {
-        let request = TurnoverQuery { period, split: Split::Days, ..TurnoverQuery::default() };
+        let request = TurnoverQuery { period, split: TurnoverGranularity::Days, ..TurnoverQuery::default() };
         let found = ledger.turnover(&request).unwrap();
         let line = |line: &fen_ledger::Turnover| {
             (line.date.unwrap().get(), line.code, line.posted_count, line.posted.get().unwrap())

@@ -1,7 +1,7 @@
 //! The parameters of the scale-out benchmark.
 
 use crate::error::{LoadError, LoadResult};
-use fen_book::loan::command::ORDERS_MAX;
+use fen_book::loan::command::LOAN_OPERATIONS_MAX;
 use fen_ledger::EVENTS_MAX;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -114,7 +114,7 @@ impl ScalePlan {
 
     /// Validates that every parameter is in range.
     pub(super) fn validate(&self) -> LoadResult<()> {
-        let batch_max = if self.workload == ScaleWorkload::Loans { ORDERS_MAX } else { EVENTS_MAX };
+        let batch_max = if self.workload == ScaleWorkload::Loans { LOAN_OPERATIONS_MAX } else { EVENTS_MAX };
         let largest = self.nodes.last().map_or(0, |nodes| u32::from(*nodes));
         let is_capped = self.method != ScaleMethod::Accounting;
         let message = if largest == 0 || self.nodes.iter().any(|nodes| !(3..=24).contains(nodes)) {

@@ -22,7 +22,9 @@ use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::target::Target;
 use crate::workload::{CNY_LEDGER, WorkloadRng, account_id, build_account};
 use crate::{NoProgress, ProgressWatch};
-use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{
+    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOrder,
+};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_deposits::{AnnualRate, DepositTerms, Posting, PostingEvery, RateChange};
@@ -93,7 +95,7 @@ struct SaverCommands {
 
 impl SaverCommands {
     fn batch_size(&self) -> u64 {
-        if self.round.is_some() { EVENTS_MAX as u64 } else { AGREEMENT_ORDERS_MAX as u64 }
+        if self.round.is_some() { EVENTS_MAX as u64 } else { AGREEMENT_OPERATIONS_MAX as u64 }
     }
 
     fn deposit_transfer(&self, number: u64, round: usize) -> Transfer {

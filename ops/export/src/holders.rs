@@ -10,7 +10,7 @@ use crate::{ExportError, ExportSelection, ExportSummary};
 use fen_connection::{Connection, report_query};
 use fen_json::agreement_reply::{CustomerResponse, DepositResponse};
 use fen_json::responses::MinorUnits;
-use fen_ledger::search::FOUND_MAX;
+use fen_ledger::search::SEARCH_LIMIT_MAX;
 use fen_ledger::{Account, AccountId, AccountSearch, Period};
 use fen_terms::Day;
 use std::collections::BTreeMap;
@@ -208,7 +208,7 @@ impl ExportSelection {
         connection: &dyn Connection,
         visit: &mut dyn FnMut(&[Account]) -> Result<u64, ExportError>,
     ) -> Result<ExportSummary, ExportError> {
-        let search = AccountSearch { limit: FOUND_MAX, ..AccountSearch::default() };
+        let search = AccountSearch { limit: SEARCH_LIMIT_MAX, ..AccountSearch::default() };
         let (mut written, mut after) = (ExportSummary::default(), None);
         loop {
             let (mut page, next) = connection.find_accounts(search.clone(), Period::All, after)?;

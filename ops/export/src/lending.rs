@@ -16,7 +16,7 @@ use crate::{ExportError, ExportSelection, ExportSummary};
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::codes::EVENT_CODE;
 use fen_connection::{Connection, report_query};
-use fen_ledger::search::{Bounds, FOUND_MAX};
+use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{AccountId, Code, LoanId, Period, Transfer, TransferSearch};
 use fen_terms::Day;
 use fen_workflows::loan::{ComponentAmounts, InstalmentView, LoanResponse, MinorUnits};
@@ -308,7 +308,7 @@ fn fetch_first_disbursements(
 ) -> Result<Vec<FirstDisbursement>, ExportError> {
     let search = TransferSearch {
         code: Bounds::only(Code::new(DISBURSEMENT_CODE)),
-        limit: FOUND_MAX,
+        limit: SEARCH_LIMIT_MAX,
         ..TransferSearch::default()
     };
     let (mut seen, mut all, mut after) = (HashSet::new(), Vec::new(), None);

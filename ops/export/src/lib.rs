@@ -28,7 +28,7 @@ use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, Network, Token
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::agreement_reply::AgreementsResponse;
 use fen_ledger::export::{ExportLine, ExportRequest};
-use fen_ledger::search::FOUND_MAX;
+use fen_ledger::search::SEARCH_LIMIT_MAX;
 use fen_ledger::{
     Account, AccountId, AccountSearch, Amount, BusinessDate, Ledger, LedgerCode, Period, Timestamp,
 };
@@ -314,7 +314,7 @@ impl ExportSelection {
         }
         let (ExportRequest { period, ledgers, accounts }, connection) =
             (self.build_request()?, self.open_connection()?);
-        let search = AccountSearch { limit: FOUND_MAX, ..AccountSearch::default() };
+        let search = AccountSearch { limit: SEARCH_LIMIT_MAX, ..AccountSearch::default() };
         let (mut written, mut after) = (ExportSummary::default(), None);
         loop {
             let (page, next) = connection.find_accounts(search.clone(), period, after)?;

@@ -15,7 +15,7 @@ use fen_book::non_money::{Applied, NonMoneyRecord};
 use fen_json::loan_reply::LoanResponse;
 use fen_json::report::feed::write_non_monetary_record;
 use fen_ledger::feed::CHANGES_MAX;
-use fen_ledger::past::Past as _;
+use fen_ledger::past::HistorySource as _;
 use fen_ledger::{Change, FeedRequest, Ledger, LoanCommand, LoanId, Transfer, TransferId, loan_posting};
 use std::collections::HashSet;
 use std::fs::{self, File};
@@ -113,7 +113,9 @@ fn extract_commands(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyR
     let ids: Vec<TransferId> =
         changes.iter().filter_map(|change| Some(as_first_loan_posting(change)?.id)).collect();
     let events = ledger.look(move |book| {
-        let event = |id: &TransferId| book.loans().order(id.get(), book.accounts()).map(|(event, _)| event);
+        let event = |id: &TransferId| {
+            book.loans().applied_operation(id.get(), book.accounts()).map(|(event, _)| event)
+        };
         ids.iter().map(event).collect::<Vec<Option<LoanOrder>>>()
     });
     let mut events = events.map_err(|error| ledger_error(&error))?.into_iter();

@@ -12,7 +12,7 @@ use clap::{Args, Subcommand};
 use fen_book::{AccountFlags, Position, Transfer};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::reply::JsonResponse as _;
-use fen_ledger::actor::LOCAL;
+use fen_ledger::actor::LOCAL_CALLER_NAME;
 use fen_ledger::{AccountFilter, AccountId};
 use serde_json::json;
 use std::fmt::Write as _;
@@ -114,7 +114,7 @@ impl AccountAndEntryRequesters {
 
     /// Returns whether any caller is named. On a standalone ledger, there usually is none.
     fn has_named_requester(&self) -> bool {
-        let is_name = |caller: &str| !caller.is_empty() && caller != LOCAL;
+        let is_name = |caller: &str| !caller.is_empty() && caller != LOCAL_CALLER_NAME;
         self.entries.iter().chain([&self.account]).flatten().any(|caller| is_name(caller))
     }
 }

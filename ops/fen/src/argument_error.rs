@@ -21,7 +21,7 @@ pub(crate) enum ArgumentError {
     ReportPeriod { text: String },
     #[error("{}", translate!("cli-batch-expected-day-week-or-month-or-multiple"))]
     StandingOrderPeriod,
-    #[error("{}", translate!("cli-account-is-not-iso-4217-code-such", code, listed_on = Currency::LISTED_ON))]
+    #[error("{}", translate!("cli-account-is-not-iso-4217-code-such", code, listed_on = Currency::ISO_4217_LIST_DATE))]
     AccountCurrency { code: String },
     #[error(
         "{}",

@@ -10,7 +10,7 @@ use crate::ids::parse_day;
 use crate::progress;
 use clap::{Args, Subcommand};
 use fen_book::BusinessDate;
-use fen_book::loan::day_end::{DAYS_AT_ONCE_MAX, DayEndReply};
+use fen_book::loan::day_end::{DAYS_PER_DAY_END_MAX, DayEndReply};
 use fen_book::loan::status::LoanStatus;
 use fen_json::report;
 use fen_json::report::format_business_date;
@@ -185,7 +185,7 @@ fn day_end_failure(through: BusinessDate, last: &DayEndReply) -> Failure {
             day,
             ahead,
             business_date,
-            days_at_once_max = DAYS_AT_ONCE_MAX,
+            days_at_once_max = DAYS_PER_DAY_END_MAX,
             status
         ))
         .with_status(status_name)

@@ -144,7 +144,7 @@ async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Ex
         from: arguments.from.clone().unwrap_or_default(),
         ledger: arguments.ledger,
         code: arguments.code.map(u32::from),
-        product_id: arguments.product.map(|id| records::halves(id).unwrap_or_default()),
+        product_id: arguments.product.map(|id| records::u128_to_wire(id).unwrap_or_default()),
         follow: arguments.follow,
         limit: 0,
     };

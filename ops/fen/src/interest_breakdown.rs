@@ -6,7 +6,7 @@ use crate::ids::{parse_day, parse_id_or_iban};
 use crate::print::{self, Column};
 use clap::Args;
 use fen_book::AccountId;
-use fen_deposits::{BreakdownLine, InterestBreakdown, MILLION};
+use fen_deposits::{BREAKDOWN_SCALE, BreakdownLine, InterestBreakdown};
 use fen_terms::{Currency, Day, Money};
 use fen_workflows::interest::{self, InterestError, InterestPosting, InterestReport};
 use serde_json::{Value, json};
@@ -144,8 +144,8 @@ fn format_with_extra_decimals(millionths: i128, currency: Currency) -> String {
 
 /// Returns a line's balance, rounded to the minor unit.
 fn rounded_balance(line: &BreakdownLine) -> i128 {
-    let half = if line.amount < 0 { -MILLION / 2 } else { MILLION / 2 };
-    (line.amount + half) / MILLION
+    let half = if line.amount < 0 { -BREAKDOWN_SCALE / 2 } else { BREAKDOWN_SCALE / 2 };
+    (line.amount + half) / BREAKDOWN_SCALE
 }
 
 /// Formats a posting's lines as a table.

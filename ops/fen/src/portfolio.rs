@@ -11,7 +11,7 @@ use crate::print::{self, Column, count};
 use clap::Args;
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
-use fen_book::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice};
+use fen_book::loan::portfolio::{AGEING_BUCKETS, Portfolio, ProductPortfolio, Slice};
 use fen_json::report;
 use fen_json::report::format_business_date;
 use fen_workflows::formatting;
@@ -147,7 +147,7 @@ fn format_product_portfolio(product: &ProductPortfolio) -> String {
         &slices(text!("cli-portfolio-stage"), ["1", "2", "3"].map(str::to_owned).to_vec(), &product.stages);
     out += &slices(
         text!("cli-common-days-past-due"),
-        AGEING.map(|(band, _)| i18n::translate_name(band).to_owned()).to_vec(),
+        AGEING_BUCKETS.map(|(band, _)| i18n::translate_name(band).to_owned()).to_vec(),
         &product.ageing,
     );
     out += &format_vintage_table(product, money);

@@ -13,7 +13,9 @@ use crate::order::{
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
-use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+use fen_book::receivables::order::{
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+};
 use fen_book::{AccountId, Amount};
 use fen_connection::{Connection, report_query};
 use fen_json::receivables::ReceivableResponse;
@@ -181,7 +183,7 @@ fn confirm_receivable(options: &ConfirmReceivableArguments, json: bool) -> Resul
         amount: Amount::new(amount),
         due_on: *due,
         is_elsewhere: false,
-        late: LateTerms {
+        late: LatePaymentTerms {
             penalty_rate: options.penalty_rate.map_or(Ok(0), input::penalty_rate)?,
             product_id: options.overdue_product.unwrap_or(0),
         },
@@ -223,8 +225,8 @@ pub(crate) fn build_receivable_action(receivable_id: u128, act: ReceivableAction
 }
 
 /// Builds the assignment of a part, which is also the basis of a sale.
-fn build_assignment(part: &ReceivablePartArguments, id: u128, amount: u128) -> Passing {
-    Passing {
+fn build_assignment(part: &ReceivablePartArguments, id: u128, amount: u128) -> ReceivableAssignment {
+    ReceivableAssignment {
         id,
         from: AccountId::new(part.from),
         to: AccountId::new(part.to),

@@ -8,7 +8,7 @@ use crate::ids;
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_json::{ranges, report};
-use fen_ledger::search::{Bounds, FOUND_MAX};
+use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{
     Account, AccountFlags, AccountId, AccountSearch, Amount, BusinessDate, Code, Direction, LedgerCode,
     Period, TimeoutSeconds, Transfer, TransferFlags, TransferId, TransferSearch,
@@ -58,7 +58,11 @@ struct SearchPage {
     #[arg(long)]
     newest: bool,
     /// Show at most this many.
-    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=i64::from(FOUND_MAX)))]
+    #[arg(
+        long,
+        default_value_t = 1_000,
+        value_parser = clap::value_parser!(u32).range(1..=i64::from(SEARCH_LIMIT_MAX))
+    )]
     limit: u32,
     /// Show the next page: the cursor that the previous page ended with.
     #[arg(long, value_name = "CURSOR")]

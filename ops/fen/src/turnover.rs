@@ -8,7 +8,7 @@ use crate::ids;
 use crate::print::{self, Column, count};
 use clap::Args;
 use fen_json::report;
-use fen_ledger::{AccountId, BusinessDate, Period, Split, Total, TurnoverQuery, Turnovers};
+use fen_ledger::{AccountId, BusinessDate, Period, Total, TurnoverGranularity, TurnoverQuery, Turnovers};
 use fen_terms::Day;
 
 /// Show sums and counts of transfers by ledger and code, in total or per day.
@@ -57,7 +57,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         ledger: arguments.ledger,
         code: arguments.code,
         period,
-        split: if arguments.by_day { Split::Days } else { Split::Whole },
+        split: if arguments.by_day { TurnoverGranularity::Days } else { TurnoverGranularity::Whole },
     };
     let turnovers = arguments.books.open()?.turnover(request)?;
     for error in &turnovers.faults {

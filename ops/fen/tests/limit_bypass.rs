@@ -9,7 +9,7 @@ use fen_access::Role;
 use fen_access::access::Scope;
 use fen_api::{ClientError, records, wire};
 use fen_book::BusinessDate;
-use fen_book::payment_files::{BatchOrder, BatchProgress, Next};
+use fen_book::payment_files::{BatchNextStep, BatchOrder, BatchProgress};
 
 const PRODUCTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/deposits");
 
@@ -198,13 +198,17 @@ async fn scoped_teller_cannot_block_files_in_other_currencies() {
     let (entries, _) = bank.client_for_user("rel").batches(0, "").await.unwrap();
     let key = entries[0].file.key;
     let teller = bank.client_for_user("eva");
-    let report = BatchOrder::Report { key, progress: BatchProgress::default(), next: Next::Done };
+    let report = BatchOrder::Report { key, progress: BatchProgress::default(), next: BatchNextStep::Done };
     for command in [report, BatchOrder::Begin { day: BusinessDate::new(40_000) }] {
         let reply = teller.batch(&command).await;
         assert!(matches!(reply, Err(ClientError::Refused(_))), "{command:?}: {reply:?}");
     }
-    let texts =
-        wire::TextsPiece { key: records::halves(key), content: vec![b'x'; 9], size: 9, ..Default::default() };
+    let texts = wire::TextsPiece {
+        key: records::u128_to_wire(key),
+        content: vec![b'x'; 9],
+        size: 9,
+        ..Default::default()
+    };
     let reply = teller.store_texts(&texts).await;
     assert!(matches!(reply, Err(ClientError::Refused(_))), "{reply:?}");
     bank.fen("rel", &["batch", "run"]);

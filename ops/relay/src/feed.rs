@@ -50,7 +50,7 @@ pub(crate) fn build_feed_request(event_filter: &EventFilter, from: &str, follow:
         from: if from == "beginning" { String::new() } else { from.to_owned() },
         ledger: event_filter.ledger,
         code: None,
-        product_id: product.map(|id| records::halves(id).unwrap_or_default()),
+        product_id: product.map(|id| records::u128_to_wire(id).unwrap_or_default()),
         follow,
         limit: 0,
     }

@@ -5,7 +5,9 @@ use crate::batching::{self, BatchSender, Batcher, DispatchOutcome, MergedRequest
 use crate::error::ClientError;
 use crate::records::{self, PackedResult};
 use crate::services::new_ledger_client;
-use crate::{MERGED_BATCH_METADATA_KEY, READ_KEY, RETRIED_METADATA_KEY, retried_chains, wire};
+use crate::{
+    MERGED_BATCH_METADATA_KEY, READ_CONSISTENCY_METADATA_KEY, RETRIED_METADATA_KEY, retried_chains, wire,
+};
 use bytes::Bytes;
 use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, CreateAccountStatus, CreateTransferStatus, OpenPending,
@@ -142,7 +144,9 @@ impl Client {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
         let send = |connection| {
             let mut request = Request::new(message.clone());
-            request.metadata_mut().insert(READ_KEY, MetadataValue::from_static("internal"));
+            request
+                .metadata_mut()
+                .insert(READ_CONSISTENCY_METADATA_KEY, MetadataValue::from_static("internal"));
             async move { new_ledger_client(connection).lookup_transfers(request).await }
         };
         decode_transfers(&self.call_with_retry(send).await?)
@@ -172,7 +176,7 @@ impl Client {
 
     /// Returns an account and its open pending transfers, read atomically.
     pub async fn position(&self, id: AccountId) -> Result<Option<(Account, Vec<OpenPending>)>, ClientError> {
-        let message = wire::PositionRequest { account_id: records::halves(id.get()) };
+        let message = wire::PositionRequest { account_id: records::u128_to_wire(id.get()) };
         let position = call!(self.call_with_retry, new_ledger_client.get_position(message)).await?;
         let account = position.account.as_ref().map(records::account).transpose();
         let account = account.map_err(|_| ClientError::Garbled("invalid account record"))?;
@@ -217,7 +221,7 @@ impl BatchSender for Client {
 }
 
 pub(crate) fn id_message(id: u128) -> wire::Uint128 {
-    records::halves(id).unwrap_or_default()
+    records::u128_to_wire(id).unwrap_or_default()
 }
 
 pub(crate) fn decode_transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ClientError> {

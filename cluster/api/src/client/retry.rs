@@ -9,7 +9,10 @@ use crate::liveness::{
 use crate::nodes::NodePool;
 use crate::tls_diagnosis::{detect_tls_required, diagnose_tls};
 use crate::token::AuthChannel;
-use crate::{ACCEPTS_MERGED_METADATA_KEY, AGE_KEY, LEADER_KEY, RETRY_KEY};
+use crate::{
+    ACCEPTS_MERGED_METADATA_KEY, LEADER_ADDRESS_METADATA_KEY, RESPONSE_AGE_METADATA_KEY,
+    RETRY_DELAY_METADATA_KEY,
+};
 use std::sync::PoisonError;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -184,7 +187,8 @@ impl Client {
 
     fn report_staleness(&self, metadata: &tonic::metadata::MetadataMap) {
         if let Some(on_stale_response) = self.shared.on_stale_response
-            && let Some(age_ms) = metadata.get(AGE_KEY).and_then(|value| value.to_str().ok()?.parse().ok())
+            && let Some(age_ms) =
+                metadata.get(RESPONSE_AGE_METADATA_KEY).and_then(|value| value.to_str().ok()?.parse().ok())
         {
             on_stale_response(Duration::from_millis(age_ms));
         }
@@ -193,11 +197,11 @@ impl Client {
     /// Directs the next attempt to the leader if the node named one. Returns the retry delay that the node
     /// requested.
     fn apply_leader_and_retry_hints(&self, metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
-        let leader = metadata.get(LEADER_KEY).filter(|_| self.shared.follows_leader);
+        let leader = metadata.get(LEADER_ADDRESS_METADATA_KEY).filter(|_| self.shared.follows_leader);
         if let Some(leader) = leader.and_then(|value| value.to_str().ok()) {
             self.with_node_pool(|nodes| nodes.prefer_leader(leader, self.shared.options.security.as_ref()));
         }
-        let retry_delay = metadata.get(RETRY_KEY).and_then(|value| value.to_str().ok());
+        let retry_delay = metadata.get(RETRY_DELAY_METADATA_KEY).and_then(|value| value.to_str().ok());
         retry_delay.and_then(|retry_delay| retry_delay.parse().ok()).map(Duration::from_millis)
     }
 }

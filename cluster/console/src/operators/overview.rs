@@ -118,7 +118,7 @@ fn latest_samples(reports: &[(u64, NodeReport)]) -> impl Iterator<Item = &fen_ap
 fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) -> Vec<(&'a str, Markup)> {
     let cluster_status = &cluster_report.standing;
     let shards = cluster_status.groups.iter().filter(|group| group.group > 0);
-    let committing = shards.clone().filter(|group| cluster_status.commits(group)).count();
+    let committing = shards.clone().filter(|group| cluster_status.can_commit(group)).count();
     let healths = &cluster_status.healths;
     let transfer_rate: u64 =
         latest_samples(&cluster_report.reports).map(|sample| transfers_per_second_tenths(&[*sample])).sum();
@@ -132,7 +132,7 @@ fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) 
     let clock_offsets = || healths.iter().map(|health| health.clock_ahead_ms);
     let clock_skew_ms = clock_offsets().max().unwrap_or(0) - clock_offsets().min().unwrap_or(0);
     let backup = healths.iter().filter_map(|health| Some((health.backup_at_ms?, health.backup_is_checked)));
-    let spare = cluster_status.spare_nodes();
+    let spare = cluster_status.tolerated_node_failures();
     vec![
         (messages.can_commit, html! { (committing) " / " (shards.count()) }),
         (

@@ -16,7 +16,7 @@ use fen_book::Transfer;
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
-use fen_ledger::reports::{AGEING, Portfolio, ProductPortfolio, Slice, Vintage};
+use fen_ledger::reports::{AGEING_BUCKETS, Portfolio, ProductPortfolio, Slice, Vintage};
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::customer;
 use fen_workflows::formatting::format_percentage;
@@ -131,7 +131,7 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
             by_currency.entry(product.ledger.get()).or_default().add_product(product);
         }
         let ages = |totals: &CurrencyTotals| {
-            let late = AGEING.iter().zip(&totals.ageing).skip(1).filter(|(_, slice)| slice.loans > 0);
+            let late = AGEING_BUCKETS.iter().zip(&totals.ageing).skip(1).filter(|(_, slice)| slice.loans > 0);
             let ledger = totals.ledger;
             let row = |((name, days), slice): (&(&str, u32), &Slice)| {
                 let principal = money(ledger, slice.principal.get());
@@ -211,7 +211,7 @@ fn render_totals(strings: &Staff, totals: &CurrencyTotals) -> Markup {
         (strings.recovered, money(totals.recovered)),
         (strings.drawn, money(totals.drawn)),
     ];
-    let ageing = AGEING.map(|(name, days)| (name, StatusColour::of_days_past_due(days)));
+    let ageing = AGEING_BUCKETS.map(|(name, days)| (name, StatusColour::of_days_past_due(days)));
     let classes = Class::ALL.map(|class| (class.name(), StatusColour::from_status_name(class.name())));
     html! {
         h2 { (currency(ledger)) }

@@ -328,7 +328,7 @@ pub(super) fn requester_name(name: Option<&str>) -> &str {
     match name {
         None => strings.not_recorded,
         Some("") => strings.system_user,
-        Some(name) if name == fen_ledger::LOCAL => MessageCatalog::current().people.local_user,
+        Some(name) if name == fen_ledger::LOCAL_CALLER_NAME => MessageCatalog::current().people.local_user,
         Some(name) => name,
     }
 }

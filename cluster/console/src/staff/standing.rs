@@ -12,7 +12,7 @@ use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::AccountId;
-use fen_book::payment_files::{Instruction, Which};
+use fen_book::payment_files::{Instruction, InstructionFilter};
 use fen_payments::uploads::UploadDirectory;
 use fen_terms::shown::currency;
 use fen_terms::{Day, Period, PeriodUnit};
@@ -49,7 +49,8 @@ pub(super) async fn active_instructions(session: &Session, account: AccountId) -
     if !session.has_permission(Permission::ReadFiles) {
         return Vec::new();
     }
-    let listing = session.query_ledger(|books| books.standing(Which::All)).await.unwrap_or_default();
+    let listing =
+        session.query_ledger(|books| books.standing(InstructionFilter::All)).await.unwrap_or_default();
     let is_open = |instruction: &Instruction| {
         instruction.cancelled_by.is_empty() && instruction.next_after(listing.begun).is_some()
     };

@@ -7,7 +7,7 @@ use fen_access::request::ProposalEffect;
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::deposit::sweep::Sweep;
 use fen_book::purpose::rule::SpendingRule;
-use fen_book::receivables::order::{Passing, ReceivableAction, ReceivableOrder};
+use fen_book::receivables::order::{ReceivableAction, ReceivableAssignment, ReceivableOrder};
 use fen_book::{AccountId, Amount};
 use serde_json::{Value, json};
 
@@ -171,7 +171,7 @@ impl VisibleAccountsAndLoans {
     }
 
     /// Returns the effects of an assignment on both parties' holdings of a receivable.
-    fn assignment_effects(&self, id: u128, assignment: &Passing) -> Vec<ProposalEffect> {
+    fn assignment_effects(&self, id: u128, assignment: &ReceivableAssignment) -> Vec<ProposalEffect> {
         let receivable = self.receivables.get(&id);
         let ledger = receivable.and_then(|document| u32::try_from(document["ledger"].as_u64()?).ok());
         let ledger = ledger.unwrap_or_else(|| self.ledger_of_account(assignment.from.get()));

@@ -96,7 +96,7 @@ mod tests {
             let response = reject_as_overloaded(request.body(Body::from("unread")).unwrap()).await;
             assert_eq!(response.status().as_u16(), http_status);
             assert_eq!(response.headers()[fen_api::ERROR_CODE_METADATA_KEY], "overloaded");
-            assert_eq!(response.headers()[fen_api::RETRY_KEY], "20");
+            assert_eq!(response.headers()[fen_api::RETRY_DELAY_METADATA_KEY], "20");
         }
     }
 

@@ -19,7 +19,9 @@ use fen_json::report::export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS, account_row, t
 use fen_json::{ranges, report};
 use fen_ledger::export::ExportRequest;
 use fen_ledger::search::Bounds;
-use fen_ledger::{AccountSearch, Direction, FoundTransfers, Split, TransferSearch, TurnoverQuery};
+use fen_ledger::{
+    AccountSearch, Direction, FoundTransfers, TransferSearch, TurnoverGranularity, TurnoverQuery,
+};
 use fen_terms::Day;
 use futures_util::stream;
 use std::fmt::{Display, Write as _};
@@ -156,7 +158,11 @@ pub(super) fn serve_turnover(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
             ledger: query.parse_number("ledger")?,
             code: query.parse_number("code")?,
             period: query.parse_period()?,
-            split: if query.parse_boolean_parameter("by_day")? { Split::Days } else { Split::Whole },
+            split: if query.parse_boolean_parameter("by_day")? {
+                TurnoverGranularity::Days
+            } else {
+                TurnoverGranularity::Whole
+            },
         };
         let turnovers = gateway.read_turnover(search::turnover_message(&request), call).await?;
         Ok(Some(report::format_turnover(&turnovers)))
@@ -319,7 +325,7 @@ pub(super) fn handle_inclusion_proof(page: JsonEndpointRequest<'_>) -> JsonEndpo
             query.parameter_text("transfer").ok_or_else(|| invalid_field("transfer", "is missing"))?;
         let request = wire::InclusionRequest {
             shard: query.parse_number("shard")?.ok_or_else(|| invalid_field("shard", "is missing"))?,
-            transfer_id: records::halves(parse_id(transfer)?),
+            transfer_id: records::u128_to_wire(parse_id(transfer)?),
             size: query.parse_number("records")?.ok_or_else(|| invalid_field("records", "is missing"))?,
             with_caller: query.parse_boolean_parameter("who")?,
             is_order: false,

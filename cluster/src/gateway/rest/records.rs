@@ -12,7 +12,7 @@ use crate::shard::kind;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use fen_api::LEADER_KEY;
+use fen_api::LEADER_ADDRESS_METADATA_KEY;
 use fen_book::{CreateAccountStatus, CreateTransferStatus};
 use serde_json::{Map, Value, json as value};
 
@@ -41,7 +41,7 @@ async fn submit(gateway: &Gateway, kind: u16, headers: &HeaderMap, FullBody(reco
                 ([(header::CONTENT_TYPE, "application/octet-stream")], results).into_response();
             let leader = gateway.remote_leader_address(leader).and_then(|address| address.parse().ok());
             if let Some(leader) = leader {
-                response.headers_mut().insert(LEADER_KEY, leader);
+                response.headers_mut().insert(LEADER_ADDRESS_METADATA_KEY, leader);
             }
             response
         }

@@ -12,7 +12,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::{RawQuery, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use fen_api::{AGE_KEY, feed, records, reports, statements, wire};
+use fen_api::{RESPONSE_AGE_METADATA_KEY, feed, records, reports, statements, wire};
 use fen_book::BusinessDate;
 use fen_json::{FieldError, Json, report};
 use fen_ledger::Period;
@@ -131,7 +131,7 @@ pub(super) fn json_response(result: Result<Option<String>, ExecuteError>, call: 
         Ok(Some(body)) => {
             let mut response = json_response_with_status(StatusCode::OK, body);
             if let Some(age) = call.staleness_ms() {
-                response.headers_mut().insert(AGE_KEY, HeaderValue::from(age));
+                response.headers_mut().insert(RESPONSE_AGE_METADATA_KEY, HeaderValue::from(age));
             }
             response
         }
@@ -156,7 +156,7 @@ pub(super) fn serve_account_statement(page: JsonEndpointRequest<'_>) -> JsonEndp
     let JsonEndpointRequest { gateway, call, id: account, query, .. } = page;
     Box::pin(async move {
         let request = wire::StatementRequest {
-            account_id: records::halves(parse_id(account)?),
+            account_id: records::u128_to_wire(parse_id(account)?),
             period: statements::period_message(&query.parse_period()?),
             newest_first: query.parse_boolean_parameter("newest")?,
             after: query.parameter_text("after").unwrap_or_default().to_owned(),
@@ -177,7 +177,7 @@ pub(super) fn serve_loan_statement(page: JsonEndpointRequest<'_>) -> JsonEndpoin
     Box::pin(async move {
         let loan = parse_id(loan)?;
         let request = wire::LoanStatementRequest {
-            loan_id: records::halves(loan),
+            loan_id: records::u128_to_wire(loan),
             newest_first: query.parse_boolean_parameter("newest")?,
             limit: query.parse_limit()?,
         };
@@ -253,7 +253,7 @@ pub(super) async fn stream_change_feed(
             from: query.parameter_text("from").unwrap_or_default().to_owned(),
             ledger: number("ledger")?,
             code: number("code")?,
-            product_id: product.map(|id| records::halves(id).unwrap_or_default()),
+            product_id: product.map(|id| records::u128_to_wire(id).unwrap_or_default()),
             follow: query.parse_boolean_parameter("follow")?,
             limit: 0,
         };

@@ -81,7 +81,8 @@ impl SyncPeer<'_> {
             kinds.partition(|(_, kind)| kind.starts_with(ERASED_EXTENSION));
         for (key, kind) in &erased {
             let (offset, length) = parse_erased_range(kind).unwrap_or_default();
-            let query = wire::TextsQuery { key: records::halves(*key), of_loans: false, offset, length };
+            let query =
+                wire::TextsQuery { key: records::u128_to_wire(*key), of_loans: false, offset, length };
             ignore_rejection(self.router.serve_texts_request(RemittanceTextsRequest::Erase(query)).await)?;
         }
         let is_erased = |key: u128| {
@@ -114,7 +115,7 @@ impl SyncPeer<'_> {
         let mut offset = 0;
         loop {
             let length = CHUNK_BYTES_MAX as u64;
-            let query = wire::TextsQuery { key: records::halves(key), of_loans: false, offset, length };
+            let query = wire::TextsQuery { key: records::u128_to_wire(key), of_loans: false, offset, length };
             let response = self
                 .router
                 .send_texts_request(self.node, self.address, &RemittanceTextsRequest::Read(query))

@@ -107,7 +107,9 @@ impl ShardRouter {
             let found = response
                 .ok()
                 .and_then(|response| crate::peer_request::decode_message::<wire::Ids>(response).ok());
-            keys.extend(found.unwrap_or_default().ids.into_iter().map(|id| records::wide(Some(id))));
+            keys.extend(
+                found.unwrap_or_default().ids.into_iter().map(|id| records::u128_from_wire(Some(id))),
+            );
         }
         keys_to_wire_ids(keys.into_iter().take(TEXT_KEYS_PER_RESPONSE_MAX))
     }

@@ -107,7 +107,7 @@ impl ShardRouter {
             if let Home::Slot(slot) = home(account)
                 && let Some(group) = directory.shard_of_slot(slot)
             {
-                by_shard.entry(group).or_default().ids.extend(records::halves(account.get()));
+                by_shard.entry(group).or_default().ids.extend(records::u128_to_wire(account.get()));
             }
         }
         let reads = by_shard.into_iter().map(|(group, ids)| async move {

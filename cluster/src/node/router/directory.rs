@@ -13,7 +13,7 @@ use bytes::Bytes;
 use fen_api::batches::{ENTRIES_MAX, entry_message, instruction_message};
 use fen_api::{records, wire};
 use fen_book::BusinessDate;
-use fen_book::payment_files::{BatchEntry, BatchOrder, Batches, Which};
+use fen_book::payment_files::{BatchEntry, BatchOrder, Batches, InstructionFilter};
 use fen_net::NodeId;
 use fen_raft::{EntryBatch, GroupError};
 use futures_util::FutureExt;
@@ -160,14 +160,14 @@ fn query_batch_files(batches: &Batches, query: &wire::BatchQuery) -> wire::Batch
     let is_match =
         |entry: &&BatchEntry| query.message_id.is_empty() || query.message_id == entry.file.message_id;
     let limit = usize::try_from(query.limit.min(ENTRIES_MAX)).unwrap_or(0);
-    let found = batches.after(records::wide(query.after)).filter(is_match).take(limit);
+    let found = batches.after(records::u128_from_wire(query.after)).filter(is_match).take(limit);
     wire::BatchList { entries: found.map(entry_message).collect(), business_date: None }
 }
 
 /// Lists the standing instructions that match a query.
 fn query_standing_instructions(batches: &Batches, query: &wire::StandingQuery) -> wire::StandingList {
     let instructions = batches.standing_instructions();
-    let selection = if query.of_day { Which::OfDay } else { Which::All };
+    let selection = if query.of_day { InstructionFilter::OfDay } else { InstructionFilter::All };
     let limit = usize::try_from(query.limit.min(ENTRIES_MAX)).unwrap_or(0);
     let next_on = if query.after.is_empty() { instructions.next_on() } else { None };
     wire::StandingList {

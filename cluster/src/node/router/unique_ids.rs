@@ -78,7 +78,11 @@ impl ShardRouter {
 fn build_id_queries(ids: &[IdWithOwner]) -> Vec<PeerRequest> {
     let mut by_kind: BTreeMap<IdKind, wire::Ids> = BTreeMap::new();
     for object in ids {
-        by_kind.entry(object.kind).or_default().ids.push(records::halves(object.id).unwrap_or_default());
+        by_kind
+            .entry(object.kind)
+            .or_default()
+            .ids
+            .push(records::u128_to_wire(object.id).unwrap_or_default());
     }
     let query = |(id_kind, ids)| match id_kind {
         IdKind::Loan => ShardQuery::LoanIdState(ids),

@@ -152,14 +152,14 @@ impl SlotAdmissionCheck<'_> {
     fn owns_reservation_chain(&self, id: TransferId) -> bool {
         let pendings = self.ledger.shard.book().pendings();
         let Some(pending) = pendings.get(id) else { return true };
-        pendings.of_chain(pending.chain).all(|linked| pendings.owns(linked))
+        pendings.in_linked_chain(pending.chain).all(|linked| pendings.owns(linked))
     }
 
     fn admits_loan(&self, order: &LoanOrder) -> bool {
         let book = self.ledger.shard.book();
         let (loans, accounts) = (book.loans(), book.accounts());
         let loan = if order.loan_id == 0 {
-            let event = order.act.event().and_then(|event| loans.order(event, accounts));
+            let event = order.act.event().and_then(|event| loans.applied_operation(event, accounts));
             event.map_or(0, |(event, _)| event.loan_id)
         } else {
             order.loan_id

@@ -4,7 +4,7 @@
 use super::ShardLedger;
 use crate::peer_request::cut::{CutRequest, InFlightTransfer, ShardStateAtCut};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
-use fen_api::records::{self, halves, wide};
+use fen_api::records::{self, u128_from_wire, u128_to_wire};
 use fen_api::{reports, wire};
 use fen_book::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
 use fen_book::home::{Home, home};
@@ -36,13 +36,14 @@ impl ShardLedger {
             }
         }
         let requested: BTreeSet<AccountId> =
-            request.accounts.iter().map(|id| AccountId::new(wide(Some(*id)))).collect();
+            request.accounts.iter().map(|id| AccountId::new(u128_from_wire(Some(*id)))).collect();
         let is_read = |open: &CrossShardTransfer| {
             content != CutContent::Accounts || requested.contains(&open.transfer.debit_account_id)
         };
         let in_flight = self.cross_shard_transfers().due_after(0).map(|(_, open)| open).filter(is_read);
         let in_flight: Vec<InFlightTransfer> = in_flight.map(|open| self.with_payer_amounts(&open)).collect();
-        let payers: BTreeSet<u128> = in_flight.iter().map(|transfer| wide(transfer.payer)).collect();
+        let payers: BTreeSet<u128> =
+            in_flight.iter().map(|transfer| u128_from_wire(transfer.payer)).collect();
         let mut listed = Vec::new();
         let is_summed = |account: &Account| {
             let is_listed = home(account.id) == Home::Everywhere || payers.contains(&account.id.get());
@@ -76,12 +77,12 @@ impl ShardLedger {
         let transfer = &open.transfer;
         let hold = self.shard.book().pendings().get(transfer.id);
         InFlightTransfer {
-            id: halves(transfer.id.get()),
-            payer: halves(transfer.debit_account_id.get()),
-            payee: halves(transfer.credit_account_id.get()),
+            id: u128_to_wire(transfer.id.get()),
+            payer: u128_to_wire(transfer.debit_account_id.get()),
+            payee: u128_to_wire(transfer.credit_account_id.get()),
             has_one_record: open.has_one_record(),
-            pending: hold.and_then(|hold| halves(hold.transfer.amount.get())),
-            posted: halves(open.posted.get()).filter(|_| open.stage() == CrossShardStage::Posting),
+            pending: hold.and_then(|hold| u128_to_wire(hold.transfer.amount.get())),
+            posted: u128_to_wire(open.posted.get()).filter(|_| open.stage() == CrossShardStage::Posting),
         }
     }
 
@@ -96,19 +97,19 @@ impl ShardLedger {
         clock: u64,
     ) -> io::Result<InFlightTransfer> {
         let with = |pending: Amount, posted: Amount| InFlightTransfer {
-            pending: halves(pending.get()),
-            posted: halves(posted.get()),
+            pending: u128_to_wire(pending.get()),
+            posted: u128_to_wire(posted.get()),
             ..*transfer
         };
-        let id = TransferId::new(wide(transfer.id));
+        let id = TransferId::new(u128_from_wire(transfer.id));
         // The id may belong to an unrelated transfer, in which case this one was rejected.
         let is_leg = |record: &Transfer| {
             record.is_transfer()
                 && record.timestamp.get() <= clock
                 && is_clearing(record.debit_account_id)
-                && record.credit_account_id.get() == wide(transfer.payee)
+                && record.credit_account_id.get() == u128_from_wire(transfer.payee)
                 && (!transfer.has_one_record
-                    || to_submitted_transfer(record).debit_account_id.get() == wide(transfer.payer))
+                    || to_submitted_transfer(record).debit_account_id.get() == u128_from_wire(transfer.payer))
         };
         let leg_id = if transfer.has_one_record { id } else { step_id(id, Step::Leg) };
         let Some(leg) = self.find_transfer_record(leg_id)?.filter(is_leg) else {

@@ -29,7 +29,7 @@ use fen_api::records::unpack_results;
 use fen_api::wire;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::lending::DecidedLoan;
-use fen_book::callers::NAME_MAX;
+use fen_book::callers::CALLER_NAME_BYTES_MAX;
 use fen_book::clearing::{Step, step_id};
 use fen_book::command::kind as book;
 use fen_book::customer::CustomerRecord;
@@ -85,7 +85,7 @@ impl CallerEntry {
         let Some((grants_version, name)) = body.split_first_chunk::<4>() else {
             return if body.is_empty() { Ok(Self::default()) } else { Err(CallerEntryError::MissingName) };
         };
-        let name = String::from_utf8(name.to_vec()).ok().filter(|name| name.len() <= NAME_MAX);
+        let name = String::from_utf8(name.to_vec()).ok().filter(|name| name.len() <= CALLER_NAME_BYTES_MAX);
         let name = name.ok_or(CallerEntryError::InvalidName)?;
         Ok(Self { grants_version: u32::from_le_bytes(*grants_version), name })
     }
@@ -236,7 +236,7 @@ impl ShardLedger {
                 Ok(LoanCommand::DayEnd { .. } | LoanCommand::PutProduct(_)) | Err(_) => None,
             });
         }
-        Ok(match Command::of_log(number, body).map_err(invalid_entry_error)? {
+        Ok(match Command::decode_log_entry(number, body).map_err(invalid_entry_error)? {
             Command::CreateAccounts(_)
             | Command::CreateTransfers(_)
             | Command::CreateTransfersWithBalances(_)
@@ -371,7 +371,7 @@ impl ShardLedger {
     }
 
     fn customer_record_of_account(&self, account: AccountId) -> Option<CustomerRecord> {
-        let (_, customer) = self.shard.book().agreed_on(account)?;
+        let (_, customer) = self.shard.book().restrictions_and_customer(account)?;
         customer.map(|customer| customer.record)
     }
 
@@ -394,7 +394,7 @@ impl ShardLedger {
             }
             book::LOANS => Ok(match LoanCommand::decode(body) {
                 Ok(LoanCommand::Orders(orders)) => {
-                    orders.iter().all(|order| self.shard.book().loans().holds_event(order.id))
+                    orders.iter().all(|order| self.shard.book().loans().contains_event(order.id))
                 }
                 Ok(LoanCommand::DayEnd { .. } | LoanCommand::PutProduct(_)) | Err(_) => false,
             }),
@@ -462,7 +462,7 @@ impl AuthorisationFacts for ShardLedger {
             return (self.ledger_of_product(specified_product), specified_product);
         }
         let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
-        let event = || order.act.event().and_then(|event| loans.order(event, accounts));
+        let event = || order.act.event().and_then(|event| loans.applied_operation(event, accounts));
         let loan_id =
             if order.loan_id == 0 { event().map_or(0, |(event, _)| event.loan_id) } else { order.loan_id };
         let product_id = self.product_of_loan(loan_id);
@@ -491,7 +491,7 @@ impl AuthorisationFacts for ShardLedger {
             return owed.unwrap_or_default();
         }
         let id = order.act.event().unwrap_or(order.id);
-        if let Some((event, _)) = loans.order(id, accounts) {
+        if let Some((event, _)) = loans.applied_operation(id, accounts) {
             // The amount of a waiver or write-off is the amount that it forgave. For any other event without an
             // amount, it is the amount owed.
             let by_effect = || {
@@ -523,7 +523,7 @@ impl AuthorisationFacts for ShardLedger {
         let pendings = self.shard.book().pendings();
         let Some(open) = pendings.get(pending) else { return vec![self.reservation(pending)] };
         let mut sums: BTreeMap<LedgerCode, Amount> = BTreeMap::new();
-        for (ledger, amount) in pendings.of_chain(open.chain).map(reserved_amount) {
+        for (ledger, amount) in pendings.in_linked_chain(open.chain).map(reserved_amount) {
             let sum = sums.entry(ledger).or_default();
             *sum = sum.checked_add(amount).unwrap_or(Amount::MAX);
         }
@@ -549,13 +549,14 @@ impl AuthorisationFacts for ShardLedger {
 
     fn relaxes_rule(&self, account: AccountId, rule: &SpendingRule) -> bool {
         let today = self.day_for_daily_totals(self.proposed_time);
-        let current = self.shard.book().agreed_on(account);
+        let current = self.shard.book().restrictions_and_customer(account);
         current.is_some_and(|(current, _)| rule_changes::relaxes_spending_rule(&current, rule, today))
     }
 
     fn funds_free_of_holds(&self, account: AccountId) -> Option<u128> {
         let book = self.shard.book();
-        let (restrictions, _) = book.agreed_on(account).filter(|(agreed, _)| !agreed.holds.is_empty())?;
+        let (restrictions, _) =
+            book.restrictions_and_customer(account).filter(|(agreed, _)| !agreed.holds.is_empty())?;
         let held = restrictions.holds.values().map(|hold| hold.amount.get()).fold(0, u128::saturating_add);
         let account = book.account(account)?;
         let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
@@ -565,7 +566,7 @@ impl AuthorisationFacts for ShardLedger {
     fn debit_of_payout_reversal(&self, order: &LoanOrder) -> Option<(AccountId, Amount)> {
         let LoanAction::Reverse { event_id } = order.act else { return None };
         let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
-        let (event, _) = loans.order(event_id, accounts)?;
+        let (event, _) = loans.applied_operation(event_id, accounts)?;
         if !matches!(
             event.act,
             LoanAction::Disburse(_) | LoanAction::Refund { .. } | LoanAction::Chargeback { .. }

@@ -65,7 +65,7 @@ impl ShardLedger {
         for order in decode_loan_events(number, body) {
             let LoanAction::Disburse(opening) = &order.act else { continue };
             let (product, limits) = (opening.product_id, book.product_limits(opening.product_id));
-            if limits == [None; 2] || book.loans().holds_event(order.id) {
+            if limits == [None; 2] || book.loans().contains_event(order.id) {
                 continue;
             }
             let exposure =

@@ -68,7 +68,7 @@ impl ShardLedger {
                 decisions.add(
                     results.len(),
                     open.initiator_index(),
-                    clearing::decided(&open.transfer, amount),
+                    clearing::reservation_outcome(&open.transfer, amount),
                 );
                 self.cross_shard_transfers
                     .remove_payments(AcceptedRange { first: open.transfer.timestamp, count: 1 }, |_| true);
@@ -143,7 +143,7 @@ impl ShardLedger {
             let last = first + same_caller.len();
             let name = self.cross_shard_transfers.initiators().name(same_caller[0]).to_owned();
             self.shard.set_caller(&name);
-            self.shard.moves_between_shards();
+            self.shard.allow_cross_shard_steps();
             let events = &decisions.events[first..last];
             let outcomes = self.post_transfers(proposal, events)?;
             for ((event, index), outcome) in events.iter().zip(&decisions.indexes[first..last]).zip(outcomes)

@@ -93,7 +93,7 @@ impl ShardLedger {
             self.shard.set_remote_payees(payees);
         }
         if has_outgoing {
-            self.shard.moves_between_shards();
+            self.shard.allow_cross_shard_steps();
         }
         if self.shard.book().behaviour().rejects_cross_shard_posts_of_closed_payers()
             && steps.iter().any(|step| matches!(step, SourceStep::End))
@@ -264,7 +264,10 @@ impl ShardLedger {
             }
             Some(clearing) if has_one_record => (
                 SourceStep::Send(target),
-                Some(clearing::sent(&steps::without_ledger_initiated_flag(requested), clearing)),
+                Some(clearing::outgoing_reservation(
+                    &steps::without_ledger_initiated_flag(requested),
+                    clearing,
+                )),
             ),
             Some(clearing) => {
                 (SourceStep::Reserve(target), Some(build_source_reservation(requested, clearing)))

@@ -273,7 +273,7 @@ impl ShardLedger {
                 .holds(cross_shard.transfer.debit_account_id)
                 .then(|| cross_shard.with_source_shard(cross_shard.source_shard(source)))
         });
-        self.shard.forget_sent(&dropped);
+        self.shard.discard_moved_payments(&dropped);
         self.mark_moved_payment_ids_used(proposal, &contested)?;
         let since = self.allocate_split_timestamp(proposal)?;
         let book = self.shard.book();
@@ -370,7 +370,7 @@ impl ShardLedger {
         let moved = self.cross_shard_transfers.update_or_remove(self.shard.book(), |cross_shard| {
             (!has_moved(cross_shard)).then_some(*cross_shard)
         });
-        self.shard.forget_sent(&moved);
+        self.shard.discard_moved_payments(&moved);
         self.mark_moved_payment_ids_used(proposal, &contested)?;
         let before = slot_ownership.epochs.last().map_or(&[][..], |epoch| &epoch.apart);
         let before: BTreeMap<u128, [u128; 4]> = before.iter().copied().collect();

@@ -34,7 +34,7 @@ impl ShardLedger {
             let has_one_record = transfer.flags.contains(TransferFlags::TO_OTHER_SHARD);
             has_arrivals |= has_one_record;
             let leg = if has_one_record {
-                clearing::arriving(&steps::without_ledger_initiated_flag(transfer), account)
+                clearing::incoming_leg(&steps::without_ledger_initiated_flag(transfer), account)
             } else {
                 build_target_leg(transfer, account)
             };
@@ -49,7 +49,7 @@ impl ShardLedger {
         let renamed_legs = legs.iter().zip(requested).filter(|(leg, transfer)| leg.id != transfer.id);
         self.mark_reversals(renamed_legs.map(|(leg, transfer)| (leg.id, transfer)));
         if has_arrivals {
-            self.shard.moves_between_shards();
+            self.shard.allow_cross_shard_steps();
         }
         let outcomes = self.post_with_receivable_payments(proposal, &legs, due)?;
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());

@@ -107,11 +107,11 @@ impl CrossShardFixture {
     /// Creates an environment with the newest behaviour version.
     fn with_newest_behaviour() -> Self {
         let mut environment = Self::new();
-        (1..=SHARD_COUNT).for_each(|shard| environment.set_behaviour(shard, Behaviour::NEWEST));
+        (1..=SHARD_COUNT).for_each(|shard| environment.set_behaviour_version(shard, Behaviour::NEWEST));
         environment
     }
 
-    fn set_behaviour(&mut self, shard: u32, version: Behaviour) {
+    fn set_behaviour_version(&mut self, shard: u32, version: Behaviour) {
         self.apply(shard, kind::ACTIVATE_BEHAVIOUR, &version.get().to_le_bytes());
     }
 
@@ -313,7 +313,7 @@ fn run_scenario(mut seed: u64) {
     for event in 0..120 {
         environment.now += u64::from(next_random(&mut seed)) % SECOND_NS;
         for shard in (1..=SHARD_COUNT).filter(|shard| event == upgrade_at + 9 * (shard - 1)) {
-            environment.set_behaviour(shard, Behaviour::NEWEST);
+            environment.set_behaviour_version(shard, Behaviour::NEWEST);
         }
         match next_random(&mut seed) % 8 {
             0..=2 => {

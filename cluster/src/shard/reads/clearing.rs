@@ -8,7 +8,7 @@ use crate::shard::tally::{ClearingAccountTotals, ClearingTally};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_book::{AccountId, Timestamp};
-use fen_ledger::past::Past;
+use fen_ledger::past::HistorySource;
 use fen_ledger::statement::{LINES_MAX, Period, StatementQuery, statement};
 use fen_ledger::{Cursor, Direction, LedgerError, LedgerResult};
 
@@ -16,7 +16,7 @@ use fen_ledger::{Cursor, Direction, LedgerError, LedgerResult};
 /// and reuse the result.
 fn settled_clearing_totals(
     tally: &ClearingTally,
-    past: &impl Past,
+    past: &impl HistorySource,
     account_id: AccountId,
     (begin, end): (Timestamp, Timestamp),
 ) -> LedgerResult<ClearingAccountTotals> {
@@ -48,12 +48,12 @@ fn settled_clearing_totals(
 /// Returns the totals of this shard's parts of the clearing accounts.
 fn clearing_account_totals(
     tally: &ClearingTally,
-    past: &impl Past,
+    past: &impl HistorySource,
     accounts: Vec<wire::Account>,
     range: (Timestamp, Timestamp),
 ) -> LedgerResult<Vec<wire::ClearingAccount>> {
     let part = |account: wire::Account| {
-        let id = AccountId::new(records::wide(account.id));
+        let id = AccountId::new(records::u128_from_wire(account.id));
         let ClearingAccountTotals { sent, arrived, .. } = settled_clearing_totals(tally, past, id, range)?;
         Ok(wire::ClearingAccount {
             account: Some(account),

@@ -12,11 +12,11 @@
 
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::{AccountId, Amount, BusinessDate, Transfer, TransferFlags, TransferId};
-use fen_ledger::past::Past;
+use fen_ledger::past::HistorySource;
 use fen_ledger::statement::{LINES_MAX, statement};
 use fen_ledger::{
-    Direction, LedgerResult, Period, Split, StatementQuery, Total, Turnover, TurnoverQuery, Turnovers,
-    history,
+    Direction, LedgerResult, Period, StatementQuery, Total, Turnover, TurnoverGranularity, TurnoverQuery,
+    Turnovers, history,
 };
 use fen_store::segment::CodeTurnover;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,7 @@ const LOOKUP_BATCH_SIZE: usize = 1_024;
 
 /// Subtracts the amounts contributed by the cluster's internal steps.
 pub(super) fn exclude_internal_steps(
-    past: &impl Past,
+    past: &impl HistorySource,
     request: &TurnoverQuery,
     turnovers: &mut Turnovers,
 ) -> LedgerResult<()> {
@@ -76,7 +76,7 @@ impl<'a> TurnoverExclusions<'a> {
 
     fn scan_account(
         &mut self,
-        past: &impl Past,
+        past: &impl HistorySource,
         account_id: AccountId,
         legs: PayeeLegInclusion,
     ) -> LedgerResult<()> {
@@ -100,7 +100,7 @@ impl<'a> TurnoverExclusions<'a> {
     }
 
     fn add_entry(&mut self, record: &Transfer, date: BusinessDate, legs: PayeeLegInclusion) {
-        let date = (self.request.split == Split::Days).then_some(date);
+        let date = (self.request.split == TurnoverGranularity::Days).then_some(date);
         let key = (date, record.ledger.get(), record.code.get());
         let flow =
             CodeTurnover::from_transfer(record.ledger.get(), record.code.get(), record.flags, record.amount);
@@ -133,7 +133,7 @@ impl<'a> TurnoverExclusions<'a> {
         line.reserved.add(amount);
     }
 
-    fn subtract_from(mut self, past: &impl Past, turnovers: &mut Turnovers) -> LedgerResult<()> {
+    fn subtract_from(mut self, past: &impl HistorySource, turnovers: &mut Turnovers) -> LedgerResult<()> {
         // These reservations were ended after the period, or are still open.
         let open: Vec<_> = std::mem::take(&mut self.open).into_iter().collect();
         for batch in open.chunks(LOOKUP_BATCH_SIZE) {

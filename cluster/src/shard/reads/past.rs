@@ -8,8 +8,8 @@ use super::{ReadReplicaChoice, ShardReader};
 use crate::error::ServeError;
 use crate::shard::proposer::Proposer;
 use fen_book::{Book, Timestamp};
-use fen_ledger::past::Past;
-use fen_ledger::search::booked_in;
+use fen_ledger::past::HistorySource;
+use fen_ledger::search::booking_timestamp_bounds;
 use fen_ledger::{LedgerError, LedgerResult, Period, lookup};
 use fen_lookup::{BrokenIndex, IndexUpdateError, Lookup};
 use fen_store::journal::Journal;
@@ -33,7 +33,7 @@ enum BookAccess<'a> {
     Direct(&'a Book),
 }
 
-impl Past for ShardHistory<'_> {
+impl HistorySource for ShardHistory<'_> {
     fn look<T: Send + 'static>(&self, look: impl FnOnce(&Book) -> T + Send + 'static) -> LedgerResult<T> {
         let (proposer, from, runtime) = match &self.access {
             BookAccess::Queued { proposer, from, runtime } => (proposer, *from, runtime),
@@ -58,11 +58,16 @@ impl Past for ShardHistory<'_> {
 }
 
 /// Restricts a period to start at `begin`. A zero timestamp means that the shard reports all of its history.
-pub(super) fn restrict_period(past: &impl Past, period: Period, begin: Timestamp) -> LedgerResult<Period> {
+pub(super) fn restrict_period(
+    past: &impl HistorySource,
+    period: Period,
+    begin: Timestamp,
+) -> LedgerResult<Period> {
     if begin.is_zero() {
         return Ok(period);
     }
-    let (min, max) = booked_in(past, period)?.ends().unwrap_or((Timestamp::ZERO, Timestamp::MAX));
+    let (min, max) =
+        booking_timestamp_bounds(past, period)?.ends().unwrap_or((Timestamp::ZERO, Timestamp::MAX));
     // No record has the start timestamp itself.
     Ok(Period::Stamps { min: min.max(begin), max: max.max(begin) })
 }

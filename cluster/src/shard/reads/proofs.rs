@@ -5,7 +5,7 @@ use crate::error::ServeError;
 use bytes::Bytes;
 use fen_api::{proofs, records, wire};
 use fen_book::{RecordNumber, TransferId};
-use fen_ledger::proof::{self, Content, Excerpt};
+use fen_ledger::proof::{self, Excerpt, HistoryHeadContent};
 use fen_proof::TreeHash;
 use zerocopy::IntoBytes;
 
@@ -27,19 +27,20 @@ fn excerpt_to_wire(excerpt: &Excerpt) -> wire::Excerpt {
 
 impl ShardReader<'_> {
     pub(super) async fn read_history_head(&self, message: wire::HeadsRequest) -> Result<Bytes, ServeError> {
-        let content = if message.books { Content::TotalsAndBooks } else { Content::Totals };
+        let content =
+            if message.books { HistoryHeadContent::TotalsAndBooks } else { HistoryHeadContent::Totals };
         let head = self.run_history_query(move |past| proof::history_head(past, 0, content)).await?;
         Ok(encode_protobuf(&proofs::head_message(self.proposer.group().id().0, &head)))
     }
 
     pub(super) async fn inclusion_proof(&self, message: wire::InclusionRequest) -> Result<Bytes, ServeError> {
         let wire::InclusionRequest { size, with_caller, is_order, .. } = message;
-        let id = TransferId::new(records::wide(message.transfer_id));
+        let id = TransferId::new(records::u128_from_wire(message.transfer_id));
         let reply = self.run_history_query(move |past| {
             let mut tree = proof::record_tree(past)?;
             let mut reply = wire::InclusionReply { records: tree.size(), ..wire::InclusionReply::default() };
             if is_order {
-                let Some(numbers) = tree.find_order(id.get())? else { return Ok(reply) };
+                let Some(numbers) = tree.find_command_records(id.get())? else { return Ok(reply) };
                 let last = RecordNumber::new(numbers.end - 1);
                 let (range, records) = (numbers.clone(), reply.records);
                 let record =

@@ -12,7 +12,7 @@ use fen_book::{Account, AccountId, Balances, Book, BusinessDate, Timestamp, Tran
 use fen_json::reply::RawJson;
 use fen_json::report::Report;
 use fen_ledger::reports::TrialBalance;
-use fen_ledger::search::booked_in;
+use fen_ledger::search::booking_timestamp_bounds;
 use fen_ledger::{
     Change, Cursor, FeedPage, Statement, StatementQuery, actor, as_of, loan_posting, loan_postings, statement,
 };
@@ -52,14 +52,14 @@ impl ShardReader<'_> {
     /// Returns the callers that submitted the given transfers, according to this shard's history.
     pub(super) async fn read_transfer_submitters(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> =
-            ids.ids.into_iter().map(|id| TransferId::new(records::wide(Some(id)))).collect();
+            ids.ids.into_iter().map(|id| TransferId::new(records::u128_from_wire(Some(id)))).collect();
         encode_json(&self.run_history_query(move |past| actor::requested_by(past, &ids)).await?)
     }
 
     /// Returns the callers that opened the given accounts, according to this shard's history.
     pub(super) async fn read_account_openers(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<AccountId> =
-            ids.ids.into_iter().map(|id| AccountId::new(records::wide(Some(id)))).collect();
+            ids.ids.into_iter().map(|id| AccountId::new(records::u128_from_wire(Some(id)))).collect();
         encode_json(&self.run_history_query(move |past| actor::opened_by(past, &ids)).await?)
     }
 
@@ -71,7 +71,8 @@ impl ShardReader<'_> {
         let begin = self.own_history_start().await?;
         let page = self.run_history_query(move |past| {
             let period = restrict_period(past, request.period, begin)?;
-            let range = booked_in(past, period)?.ends().unwrap_or((Timestamp::ZERO, Timestamp::MAX));
+            let range =
+                booking_timestamp_bounds(past, period)?.ends().unwrap_or((Timestamp::ZERO, Timestamp::MAX));
             Ok(statement::statement(past, &StatementQuery { period, ..request })?.map(|page| (page, range)))
         });
         let Some((mut page, (first, last))) = page.await? else { return Ok(None) };

@@ -11,8 +11,8 @@ use fen_api::{export, records, search, wire};
 use fen_book::clearing::to_submitted_transfer;
 use fen_book::home::{Home, home};
 use fen_book::{Account, BusinessDate, RecordNumber, Timestamp};
-use fen_ledger::past::Past;
-use fen_ledger::search::{Bounds, FOUND_MAX, Holders};
+use fen_ledger::past::HistorySource;
+use fen_ledger::search::{AccountOwnerFilter, Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{
     AccountSearch, Direction, LedgerError, LedgerResult, Period, TransferSearch, TurnoverQuery,
     search as searching, turnover,
@@ -32,8 +32,11 @@ impl ShardReader<'_> {
         let (after, begin) = (parse_cursor(&message.after)?, self.own_history_start().await?);
         let find = move |past: &ShardHistory<'_>| {
             let period = restrict_period(past, period, begin)?;
-            let timestamp =
-                bounds_after_cursor(&searching::booked_in(past, period)?, search.direction, after);
+            let timestamp = bounds_after_cursor(
+                &searching::booking_timestamp_bounds(past, period)?,
+                search.direction,
+                after,
+            );
             searching::transfers(past, &TransferSearch { timestamp, ..search })
         };
         let found = self.run_history_query(find).await?;
@@ -47,9 +50,10 @@ impl ShardReader<'_> {
         let (search, period) = search::account_search(&message).map_err(ServeError::rejected)?;
         let after = parse_cursor(&message.after)?;
         let find = move |past: &ShardHistory<'_>| {
-            let booked = searching::booked_in(past, period)?;
+            let booked = searching::booking_timestamp_bounds(past, period)?;
             let timestamp = bounds_after_cursor(&booked, search.direction, after);
-            let customers = AccountSearch { holders: Holders::Customers, timestamp, ..search.clone() };
+            let customers =
+                AccountSearch { holders: AccountOwnerFilter::Customers, timestamp, ..search.clone() };
             let found = searching::accounts(past, &customers)?;
             // A search by customer cannot match an internal bank account.
             let internal_parts =
@@ -126,7 +130,8 @@ impl ShardReader<'_> {
                     ..wire::MemberArchived::default()
                 });
             }
-            let begin = searching::booked_in(past, Period::Booked { first: date, last: date })?;
+            let begin =
+                searching::booking_timestamp_bounds(past, Period::Booked { first: date, last: date })?;
             let Some((before, _)) = begin.ends() else { return Ok(wire::MemberArchived::default()) };
             let mut result = wire::MemberArchived::default();
             for number in 0..past.journal().map_or(0, fen_store::journal::Journal::sealed_chunk_count) {
@@ -223,23 +228,23 @@ fn bounds_after_cursor(booked: &Bounds<Timestamp>, direction: Direction, after: 
 }
 
 /// Returns this shard's parts of the internal bank accounts that could match the search.
-fn internal_account_parts(past: &impl Past, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
+fn internal_account_parts(past: &impl HistorySource, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
     let unbounded = Bounds::default;
     let mut request = AccountSearch {
-        holders: Holders::Bank,
+        holders: AccountOwnerFilter::Bank,
         debits_pending: unbounded(),
         debits_posted: unbounded(),
         credits_pending: unbounded(),
         credits_posted: unbounded(),
         timestamp: Bounds::default(),
         direction: Direction::OldestFirst,
-        limit: FOUND_MAX,
+        limit: SEARCH_LIMIT_MAX,
         ..search.clone()
     };
     let mut found: Vec<Account> = Vec::new();
     loop {
         let page = searching::accounts(past, &request)?;
-        let is_last = page.len() < usize::try_from(FOUND_MAX).unwrap_or(usize::MAX);
+        let is_last = page.len() < usize::try_from(SEARCH_LIMIT_MAX).unwrap_or(usize::MAX);
         let last = page.last().map(|account| account.timestamp);
         found.extend(page);
         match last {

@@ -3,7 +3,7 @@
 use super::ShardReader;
 use crate::error::ServeError;
 use bytes::Bytes;
-use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand, AgreementOrder};
 
 impl ShardReader<'_> {
     /// Returns the book's replies to a list of operations, as another list.
@@ -22,7 +22,7 @@ impl ShardReader<'_> {
         let mut replies = replies.await?.ok_or(ServeError::Busy)?.concat();
         // Only the contents of an outbox can exceed the limit, and the outbox keeps the messages that are not
         // delivered.
-        replies.truncate(AGREEMENT_ORDERS_MAX);
+        replies.truncate(AGREEMENT_OPERATIONS_MAX);
         Ok(Bytes::from(AgreementCommand::Orders(replies).encode()))
     }
 }

@@ -46,9 +46,9 @@ impl ClearingAccountIndex {
 fn in_flight_cut_step(transfer: &CrossShardTransfer, local_shard: u32) -> Option<wire::CutStep> {
     let requested = &transfer.transfer;
     let account = clearing_account(transfer.source_shard(local_shard), transfer.target, requested.ledger)?;
-    let account = records::halves(account.get());
+    let account = records::u128_to_wire(account.get());
     if transfer.has_one_record() {
-        let record = records::halves(requested.id.get());
+        let record = records::u128_to_wire(requested.id.get());
         return Some(wire::CutStep { account, record, posted: None, leg: record });
     }
     let (step, posted) = match transfer.stage() {
@@ -58,8 +58,8 @@ fn in_flight_cut_step(transfer: &CrossShardTransfer, local_shard: u32) -> Option
     };
     Some(wire::CutStep {
         account,
-        record: records::halves(step_id(requested.id, step).get()),
-        posted: posted.and_then(|amount: Amount| records::halves(amount.get())),
-        leg: records::halves(step_id(requested.id, Step::Leg).get()),
+        record: records::u128_to_wire(step_id(requested.id, step).get()),
+        posted: posted.and_then(|amount: Amount| records::u128_to_wire(amount.get())),
+        leg: records::u128_to_wire(step_id(requested.id, Step::Leg).get()),
     })
 }

@@ -99,7 +99,7 @@ pub struct ClientContext {
 const BROADCAST_READ_TIMEOUT: Duration = Duration::from_millis(400);
 
 fn ids_message(ids: &[AccountId]) -> wire::Ids {
-    wire::Ids { ids: ids.iter().map(|id| records::halves(id.get()).unwrap_or_default()).collect() }
+    wire::Ids { ids: ids.iter().map(|id| records::u128_to_wire(id.get()).unwrap_or_default()).collect() }
 }
 
 impl ClientContext {
@@ -135,7 +135,10 @@ impl ClientContext {
                 self.trace.record_failure(&format!("account {id:?} was created but is not found"));
                 continue;
             };
-            let posted = (records::wide(account.debits_posted), records::wide(account.credits_posted));
+            let posted = (
+                records::u128_from_wire(account.debits_posted),
+                records::u128_from_wire(account.credits_posted),
+            );
             history.readings.push(ObservedBalance { account: *id, requested_ms, responded_ms, posted });
         }
     }

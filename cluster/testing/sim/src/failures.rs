@@ -298,13 +298,13 @@ async fn check_cross_shard_panic_refunds(seed: u64) -> Result<(), String> {
     if aborted == 0 {
         return Err("no payment went to another shard".to_owned());
     }
-    let ids = wire::Ids { ids: records::halves(sample_account(1).id.get()).into_iter().collect() };
+    let ids = wire::Ids { ids: records::u128_to_wire(sample_account(1).id.get()).into_iter().collect() };
     let payer = cluster.call_with_retry(|gateway| {
         let ids = ids.clone();
         async move { Ledger::lookup_accounts(&gateway, Request::new(ids)).await }
     });
     let payer = payer.await?.found.pop().and_then(|found| found.account);
-    if payer.as_ref().is_none_or(|payer| records::wide(payer.debits_pending) != 0) {
+    if payer.as_ref().is_none_or(|payer| records::u128_from_wire(payer.debits_pending) != 0) {
         return Err(format!("the payer still has pending debits: {payer:?}"));
     }
     cluster.wait_until_consistent(6, &["payment_between_shards"]).await?;

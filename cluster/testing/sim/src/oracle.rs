@@ -185,7 +185,7 @@ pub async fn check_stored_transfers(
     for requests in requests.chunks(200) {
         let ids = requests
             .iter()
-            .map(|(request, _)| records::halves(request.transfer.id.get()).unwrap_or_default());
+            .map(|(request, _)| records::u128_to_wire(request.transfer.id.get()).unwrap_or_default());
         let query = wire::Ids { ids: ids.collect() };
         let found = loop {
             use fen_api::wire::ledger_server::Ledger;

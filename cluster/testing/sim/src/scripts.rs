@@ -177,8 +177,8 @@ impl ClusterUnderTest {
             }
             Command::SetLimits(events) => {
                 let change = |event: &fen_book::LimitChange| wire::LimitChange {
-                    account_id: records::halves(event.account_id.get()),
-                    limit: records::halves(event.limit.get()),
+                    account_id: records::u128_to_wire(event.account_id.get()),
+                    limit: records::u128_to_wire(event.limit.get()),
                 };
                 let changes: Vec<_> = events.iter().map(change).collect();
                 let reply = self.call_with_retry(|gateway| {
@@ -196,8 +196,8 @@ impl ClusterUnderTest {
             }
             Command::EndChains(events) => {
                 let end = |event: &fen_book::ChainEnd| wire::ChainEnd {
-                    id: records::halves(event.id.get()),
-                    pending_id: records::halves(event.pending_id.get()),
+                    id: records::u128_to_wire(event.id.get()),
+                    pending_id: records::u128_to_wire(event.pending_id.get()),
                     flags: u32::from(event.flags.bits()),
                 };
                 let ends: Vec<_> = events.iter().map(end).collect();
@@ -296,7 +296,7 @@ impl Subject for ClusterUnderTest {
     }
 
     fn lookup_accounts(&mut self, ids: &[AccountId]) -> Vec<Option<Account>> {
-        let ids: Vec<_> = ids.iter().map(|id| records::halves(id.get()).unwrap_or_default()).collect();
+        let ids: Vec<_> = ids.iter().map(|id| records::u128_to_wire(id.get()).unwrap_or_default()).collect();
         let reply = self.call_with_retry(|gateway| {
             let message = wire::Ids { ids: ids.clone() };
             async move { Ledger::lookup_accounts(&gateway, Request::new(message)).await }
@@ -308,7 +308,7 @@ impl Subject for ClusterUnderTest {
     }
 
     fn lookup_transfers(&mut self, ids: &[TransferId]) -> Vec<Option<Transfer>> {
-        let ids: Vec<_> = ids.iter().map(|id| records::halves(id.get()).unwrap_or_default()).collect();
+        let ids: Vec<_> = ids.iter().map(|id| records::u128_to_wire(id.get()).unwrap_or_default()).collect();
         let reply = self.call_with_retry(|gateway| {
             let message = wire::Ids { ids: ids.clone() };
             async move { Ledger::lookup_transfers(&gateway, Request::new(message)).await }
@@ -318,7 +318,7 @@ impl Subject for ClusterUnderTest {
 
     fn position(&mut self, id: AccountId) -> Option<Position> {
         let reply = self.call_with_retry(|gateway| async move {
-            let message = wire::PositionRequest { account_id: records::halves(id.get()) };
+            let message = wire::PositionRequest { account_id: records::u128_to_wire(id.get()) };
             Ledger::get_position(&gateway, Request::new(message)).await
         });
         records::position(&reply).expect(VALID_RESPONSE_EXPECT_MESSAGE)

@@ -7,7 +7,7 @@ use crate::{Connection, ConnectionError, response_mismatch};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::deposit::product::DepositProduct;
-use fen_book::loan::command::{LoanCommand, LoanReply, ORDERS_MAX};
+use fen_book::loan::command::{LOAN_OPERATIONS_MAX, LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::order::LoanOrder;
 use fen_book::loan::product::Product;
@@ -111,7 +111,7 @@ impl dyn Connection + '_ {
         events: &[LoanOrder],
     ) -> Result<Vec<Outcome<LoanStatus>>, ConnectionError> {
         let mut outcomes = Vec::with_capacity(events.len());
-        for chunk in events.chunks(ORDERS_MAX) {
+        for chunk in events.chunks(LOAN_OPERATIONS_MAX) {
             let command = LoanCommand::Orders(chunk.to_vec());
             let LoanReply::Orders(results) = self.execute_loan_command(&command)? else {
                 return Err(response_mismatch());

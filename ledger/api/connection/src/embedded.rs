@@ -7,7 +7,7 @@ use crate::{
 use fen_book::RecordNumber;
 use fen_json::command::ExecCommand;
 use fen_ledger::export::{self, ExportPageRequest, ExportRequest, LINES_MAX};
-use fen_ledger::past::Past as _;
+use fen_ledger::past::HistorySource as _;
 use fen_ledger::search::{self, Bounds};
 use fen_ledger::{
     Account, AccountSearch, Body, Cursor, Direction, FoundTransfers, Ledger, LoanId, Period, Statement,
@@ -148,7 +148,8 @@ fn find_transfers(
     period: Period,
     after: Option<&str>,
 ) -> ConnectionResult<(FoundTransfers, Option<String>)> {
-    let timestamp = range_after_cursor(&search::booked_in(ledger, period)?, search.direction, after)?;
+    let timestamp =
+        range_after_cursor(&search::booking_timestamp_bounds(ledger, period)?, search.direction, after)?;
     let limit = search.limit;
     let matches = ledger.search_transfers(&TransferSearch { timestamp, ..search })?;
     let next = next_page(limit, &matches.transfers, |transfer| transfer.timestamp);
@@ -161,7 +162,8 @@ fn find_accounts(
     period: Period,
     after: Option<&str>,
 ) -> ConnectionResult<(Vec<Account>, Option<String>)> {
-    let timestamp = range_after_cursor(&search::booked_in(ledger, period)?, search.direction, after)?;
+    let timestamp =
+        range_after_cursor(&search::booking_timestamp_bounds(ledger, period)?, search.direction, after)?;
     let limit = search.limit;
     let accounts = ledger.search_accounts(&AccountSearch { timestamp, ..search })?;
     let next = next_page(limit, &accounts, |account| account.timestamp);

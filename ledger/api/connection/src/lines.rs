@@ -3,13 +3,13 @@
 use crate::products::lookup_products;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::deposit::product::DepositProduct;
-use fen_book::loan::command::{LoanCommand, LoanReply, ORDERS_MAX};
+use fen_book::loan::command::{LOAN_OPERATIONS_MAX, LoanCommand, LoanReply};
 use fen_book::loan::product::Product;
 use fen_book::{BusinessDate, Outcome, Reply, TIMESTAMP_MAX, Timestamp};
 use fen_json::command::ExecCommand;
 use fen_json::loans::LoanEventRequest;
 use fen_json::reply::format_response;
-use fen_ledger::past::Past as _;
+use fen_ledger::past::HistorySource as _;
 use fen_ledger::{Body, Ledger, LedgerError};
 
 /// Executes a command and returns the ledger's reply as a line.
@@ -112,7 +112,8 @@ fn execute_loan_events(
     let mut outcomes = Vec::with_capacity(events.len());
     let mut events = events.into_iter();
     while events.len() > 0 {
-        let operations = events.by_ref().take(ORDERS_MAX).map(LoanEventRequest::into_command).collect();
+        let operations =
+            events.by_ref().take(LOAN_OPERATIONS_MAX).map(LoanEventRequest::into_command).collect();
         if let LoanReply::Orders(results) = ledger.loans(&LoanCommand::Orders(operations))? {
             outcomes.extend(results);
         }

@@ -2,7 +2,7 @@
 
 use fen_book::loan::product::{Product, ProductId};
 use fen_json::product_reply::{ProductResponse, parse_product};
-use fen_ledger::past::Past as _;
+use fen_ledger::past::HistorySource as _;
 use fen_ledger::{Ledger, LedgerError};
 use serde_json::{Value, json};
 

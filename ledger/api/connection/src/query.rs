@@ -3,7 +3,7 @@
 use crate::products::StoredProduct;
 use crate::{Connection, ConnectionError, response_mismatch};
 use fen_book::loan::product::ProductId;
-use fen_book::payment_files::{BatchEntry, Instructions, Which};
+use fen_book::payment_files::{BatchEntry, InstructionFilter, Instructions};
 use fen_book::{AccountFilter, AccountId, BusinessDate, Position, Timestamp, Transfer, TransferId};
 use fen_json::loan_reply::LoanResponse;
 use fen_json::report::{Report, ReportResults, TypedReportQuery, report_query};
@@ -91,7 +91,7 @@ queries! {
     /// Submitted payment files, optionally filtered by message id.
     Batches batches(message_id: Option<String>) -> Vec<BatchEntry>;
     /// Standing instructions.
-    Standing standing(which: Which) -> Instructions;
+    Standing standing(which: InstructionFilter) -> Instructions;
     /// One page of all records in a range. `after` is the cursor returned with the previous page.
     Export export(request: ExportRequest, after: Option<String>) -> ExportResponse;
 }

@@ -142,7 +142,7 @@ fn customer_response(customer: &Customer, today: Day) -> CustomerResponse {
 impl AgreementsResponse {
     /// Returns the agreements on an account, or `None` if it has none.
     pub fn for_account(book: &Book, account_id: AccountId) -> Option<Self> {
-        let (state, customer_entry) = book.agreed_on(account_id)?;
+        let (state, customer_entry) = book.restrictions_and_customer(account_id)?;
         // If no business day has ever been closed, use the calendar date.
         let loans = book.loans();
         let today = loans.business_date().unwrap_or_else(|| loans.days().day_of(book.clock()));

@@ -16,7 +16,7 @@ use crate::{
     parse_string,
 };
 use data_encoding::HEXLOWER;
-use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementOrder, Correction};
+use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementOrder, Correction};
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_book::deposit::sweep::Sweep;
@@ -62,7 +62,7 @@ pub fn parse_agreement_events(
     let known = [&["op"], spec.area.common_fields(), spec.fields].concat();
     let parse_event =
         if spec.area == OperationArea::Receivables { parse_receivable_command } else { parse_operation };
-    parse_events(json, fields, AGREEMENT_ORDERS_MAX, |json, path| {
+    parse_events(json, fields, AGREEMENT_OPERATIONS_MAX, |json, path| {
         parse_event(op, &ObjectFields::from_json(json, path, &known)?)
     })
 }

@@ -6,7 +6,7 @@ use crate::{FieldError, FieldPath, Json, expect_list, id, parse_integer, parse_m
 use data_encoding::HEXLOWER;
 use fen_book::decision::register::DecisionView;
 use fen_book::decision::{
-    CreditDecision, DecisionCause, DecisionOutcome, Hash, SHARED_MAX, Sandbox, Score, ScoreScale,
+    CreditDecision, DecisionCause, DecisionOutcome, Hash, SHARED_RECORDS_MAX, Sandbox, Score, ScoreScale,
     SharedRecord,
 };
 use fen_book::{Amount, LedgerCode};
@@ -82,10 +82,11 @@ fn parse_score(json: &Json, path: &FieldPath) -> Result<Score, FieldError> {
 
 fn parse_consented_records(json: &Json, path: &FieldPath) -> Result<Vec<SharedRecord>, FieldError> {
     let records = expect_list(json, path)?;
-    if records.len() > SHARED_MAX {
-        return Err(
-            path.field_error(format!("{} elements; a decision allows at most {SHARED_MAX}", records.len()))
-        );
+    if records.len() > SHARED_RECORDS_MAX {
+        return Err(path.field_error(format!(
+            "{} elements; a decision allows at most {SHARED_RECORDS_MAX}",
+            records.len()
+        )));
     }
     let record = |(index, json): (usize, &Json)| {
         let path = path.element(index);

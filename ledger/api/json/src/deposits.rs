@@ -11,9 +11,9 @@ use crate::terms::{
 use crate::{FieldError, FieldPath, Json, parse_integer, parse_string};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding,
-    Counting, Deposit, DepositTerms, Early, EarlyWay, HeldRate, InterestRounding, IntroductoryRates,
-    MaturedOn, Minimum, MinimumBy, Movement, Overdraft, Posting, PostingEvery, RateChange, RoundedEach,
-    RoundingUnit, Term, Tier, TierRule, Withholding,
+    Deposit, DepositDayCount, DepositTerms, EarlyWay, EarlyWithdrawalTerms, HeldRate, InterestRounding,
+    IntroductoryRates, MaturedOn, MinimumBalance, MinimumBy, Movement, Overdraft, Posting, PostingEvery,
+    RateChange, RoundedEach, RoundingUnit, Term, Tier, TierRule, Withholding,
 };
 use fen_terms::{Currency, DayCount, Money, RoundingMode};
 
@@ -148,10 +148,10 @@ pub(crate) fn parse_deposit_terms(
 }
 
 /// Returns the default day count. Interest on a month's lowest balance is one twelfth of the annual interest.
-fn default_day_count(balance: BalanceRule) -> Counting {
+fn default_day_count(balance: BalanceRule) -> DepositDayCount {
     match balance {
-        BalanceRule::EndOfDay | BalanceRule::Average => Counting::Days(DayCount::Actual365),
-        BalanceRule::LowestFrom10th | BalanceRule::HalfMonths => Counting::Days(DayCount::Thirty360),
+        BalanceRule::EndOfDay | BalanceRule::Average => DepositDayCount::Days(DayCount::Actual365),
+        BalanceRule::LowestFrom10th | BalanceRule::HalfMonths => DepositDayCount::Days(DayCount::Thirty360),
     }
 }
 
@@ -238,17 +238,21 @@ fn parse_rate_changes(
     Ok(changes)
 }
 
-fn parse_minimum_balance(json: &Json, path: &FieldPath, currency: Currency) -> Result<Minimum, FieldError> {
+fn parse_minimum_balance(
+    json: &Json,
+    path: &FieldPath,
+    currency: Currency,
+) -> Result<MinimumBalance, FieldError> {
     let fields = ObjectFields::from_json(json, path, &["amount", "by"])?;
-    Ok(Minimum {
+    Ok(MinimumBalance {
         amount: fields.parse_required("amount", |json, path| parse_money(json, path, currency))?,
         by: fields.parse_optional("by", minimum_by)?.unwrap_or(MinimumBy::Day),
     })
 }
 
 /// Parses a day count convention by its name or a common alias, or `months`.
-fn parse_day_count(json: &Json, path: &FieldPath) -> Result<Counting, FieldError> {
-    Counting::from_name(parse_string(json, path)?).ok_or_else(|| {
+fn parse_day_count(json: &Json, path: &FieldPath) -> Result<DepositDayCount, FieldError> {
+    DepositDayCount::from_name(parse_string(json, path)?).ok_or_else(|| {
         let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
         path.field_error(format!("must be one of {}, months", known.join(", ")))
     })
@@ -415,12 +419,12 @@ fn parse_early_withdrawal(
     json: &Json,
     path: &FieldPath,
     currency: Currency,
-) -> Result<(Early, Vec<HeldRate>), FieldError> {
+) -> Result<(EarlyWithdrawalTerms, Vec<HeldRate>), FieldError> {
     let fields =
         ObjectFields::from_json(json, path, &["way", "annual_rate", "less", "days", "part", "held_rates"])?;
     let mut held_rates = fields.parse_optional("held_rates", parse_holding_period_rates)?.unwrap_or_default();
     held_rates.sort_by_key(|held| held.months);
-    let early = Early {
+    let early = EarlyWithdrawalTerms {
         way: fields.parse_required("way", early_way)?,
         annual_rate: fields.parse_optional("annual_rate", parse_annual_rate)?,
         less: fields.parse_optional("less", parse_annual_rate)?.unwrap_or(AnnualRate::ZERO),
@@ -469,7 +473,7 @@ mod tests {
         assert_eq!(with("\"closed_on\":\"2026-05-01\"").through.to_string(), "2026-05-01");
         assert_eq!(with("\"term\":{\"months\":12}").through.to_string(), "2027-01-05");
         let lowest = with("\"through\":\"2026-07-01\",\"balance\":\"lowest_from_10th\"");
-        assert_eq!(lowest.terms.day_count, Counting::Days(DayCount::Thirty360));
+        assert_eq!(lowest.terms.day_count, DepositDayCount::Days(DayCount::Thirty360));
         let overdrawn =
             BASIC_DEPOSIT_JSON.replace("\"annual_rate\":\"0.35\"", "\"overdraft\":{\"annual_rate\":\"12\"}");
         assert_eq!(parse_test_deposit(&overdrawn).unwrap().0.terms.tiers[0].annual_rate, AnnualRate::ZERO);

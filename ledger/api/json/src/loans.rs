@@ -10,7 +10,7 @@ use crate::write::{append, write_date};
 use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_integer, parse_minor_units, parse_string};
 use fen_book::loan::allocation::InAdvance;
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
-use fen_book::loan::order::{DUE, Facts, LoanAction, LoanOrder, Opening, Reschedule};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOrder, Opening, OriginationData, Reschedule};
 use fen_book::operations::WriteOperation;
 use fen_book::{AccountId, Amount, BusinessDate, EVENTS_MAX};
 use fen_terms::Day;
@@ -120,7 +120,7 @@ fn parse_loan_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAc
 /// Parses an amount, or `"due"` for the amount currently due.
 fn parse_money_or_due(json: &Json, path: &FieldPath) -> Result<u128, FieldError> {
     let is_due = matches!(json, Json::Text(text) if text == "due");
-    if is_due { Ok(DUE.get()) } else { parse_minor_units(json, path) }
+    if is_due { Ok(ALL_AMOUNTS_DUE.get()) } else { parse_minor_units(json, path) }
 }
 
 fn parse_loan_opening(
@@ -133,7 +133,7 @@ fn parse_loan_opening(
         account_id,
         amount,
         terms: parse_specified_terms(fields, None)?,
-        facts: Facts {
+        facts: OriginationData {
             decision: fields.parse_optional("decision", id)?.unwrap_or_default(),
             model_version: fields.parse_optional("model_version", parse_integer)?.unwrap_or_default(),
             score: fields.parse_optional("score", parse_integer)?.unwrap_or_default(),

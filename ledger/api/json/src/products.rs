@@ -407,7 +407,7 @@ mod tests {
         assert_eq!(Some(read.classes.provision_of(Class::Normal)), Percent::new(3, 2));
         assert_eq!(read.allocation.direction, Direction::Vertical);
         assert_eq!(read.amount.max, Some(Money::new(30_000_000)));
-        assert!(read.first_contradiction().is_none(), "{:?}", read.first_contradiction());
+        assert!(read.first_validation_error().is_none(), "{:?}", read.first_validation_error());
     }
 
     #[test]
@@ -437,7 +437,7 @@ mod tests {
             (LineKind::ClosedEnd, Some(4), Some(540))
         );
         assert_eq!(read.subsidy.and_then(|subsidy| subsidy.borrower_max), Some(Money::new(300_000)));
-        assert!(read.first_contradiction().is_none(), "{:?}", read.first_contradiction());
+        assert!(read.first_validation_error().is_none(), "{:?}", read.first_validation_error());
     }
 
     #[test]

@@ -5,7 +5,9 @@ use crate::terms::{ObjectFields, parse_date, parse_percent};
 use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_minor_units};
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::operations::WriteOperation;
-use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+use fen_book::receivables::order::{
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+};
 use fen_book::receivables::view::{AssignmentView, Holding, ReceivableView};
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::Percent;
@@ -25,14 +27,14 @@ pub(crate) fn parse_receivable_command(
             amount: amount("amount")?,
             due_on: fields.parse_required("due_on", parse_date)?,
             is_elsewhere: false,
-            late: LateTerms {
+            late: LatePaymentTerms {
                 penalty_rate: fields.parse_optional("penalty_rate", parse_penalty_rate)?.unwrap_or_default(),
                 product_id: fields.parse_optional("overdue_product_id", id)?.unwrap_or_default(),
             },
         };
         (account("debtor_account_id")?, command_id, action)
     } else {
-        let assignment = Passing {
+        let assignment = ReceivableAssignment {
             id: command_id,
             from: account("from_account_id")?,
             to: account("to_account_id")?,
@@ -69,13 +71,13 @@ fn parse_penalty_rate(json: &Json, path: &FieldPath) -> Result<u32, FieldError> 
 }
 
 /// Returns the annual penalty rate, if one was agreed.
-fn annual_penalty_rate(late: LateTerms) -> Option<Percent> {
+fn annual_penalty_rate(late: LatePaymentTerms) -> Option<Percent> {
     Percent::new(u64::from(late.penalty_rate), 10_000).filter(|rate| !rate.is_zero())
 }
 
 /// Formats the late-payment terms as JSON fields to append after other fields. Empty if no such terms were
 /// agreed.
-fn format_late_payment_fields(late: LateTerms) -> String {
+fn format_late_payment_fields(late: LatePaymentTerms) -> String {
     let mut fields = String::new();
     if let Some(rate) = annual_penalty_rate(late) {
         write!(fields, ",\"penalty_rate\":\"{rate}\"").expect("writing to a string cannot fail");
@@ -117,8 +119,12 @@ pub(crate) fn write_receivable_command(
     out.push_str(&fields);
 }
 
-fn format_assignment_fields(receivable: u128, debtor: AccountId, assignment: &Passing) -> String {
-    let Passing { id, from, to, amount, with_recourse, .. } = assignment;
+fn format_assignment_fields(
+    receivable: u128,
+    debtor: AccountId,
+    assignment: &ReceivableAssignment,
+) -> String {
+    let ReceivableAssignment { id, from, to, amount, with_recourse, .. } = assignment;
     format!(
         "\"id\":\"{id}\",\"receivable_id\":\"{receivable}\",\"debtor_account_id\":\"{debtor}\",\
          \"from_account_id\":\"{from}\",\"to_account_id\":\"{to}\",\"amount\":\"{amount}\",\"recourse\":{with_recourse}"

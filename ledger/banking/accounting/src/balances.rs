@@ -11,7 +11,7 @@ use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::loan::control::Role;
 use fen_book::{Account, AccountId, Balances, BusinessDate, Code, LedgerCode, Transfer, TransferFlags};
 use fen_connection::Connection;
-use fen_ledger::search::{Bounds, FOUND_MAX};
+use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{AccountSearch, Direction, Period, StatementQuery};
 use fen_terms::Day;
 
@@ -160,7 +160,7 @@ pub fn accounts_page(
     let search = AccountSearch {
         ledger: Bounds::only(LedgerCode::new(ledger)),
         code: Bounds::only(Code::new(code)),
-        limit: FOUND_MAX,
+        limit: SEARCH_LIMIT_MAX,
         ..AccountSearch::default()
     };
     Ok(books.find_accounts(search, Period::All, after)?)
@@ -205,13 +205,16 @@ pub(crate) fn changes_posted_balances(transfer: &Transfer) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::loan::control::{control_account, product_bits};
+    use fen_book::loan::control::{control_account, control_account_product_bits};
 
     #[test]
     fn accounts_are_mapped_by_role_or_code() {
         let account = |id, code| Account { id, code: Code::new(code), ..Account::default() };
         let control = account(control_account(101, Role::FeeIncome), CONTROL_CODE + 5);
-        let fee_source = ChartMappingKey::Loans { role: Role::FeeIncome, product: Some(product_bits(101)) };
+        let fee_source = ChartMappingKey::Loans {
+            role: Role::FeeIncome,
+            product: Some(control_account_product_bits(101)),
+        };
         assert_eq!(ChartMappingKey::from_account(&control), fee_source);
         assert_eq!(
             ChartMappingKey::from_account(&internal::closing_account(&control)),

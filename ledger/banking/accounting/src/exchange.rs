@@ -24,7 +24,7 @@ use crate::late::{self, BackdatedEntryTotals};
 use crate::rates::{ExchangeRates, PARTS_PER_MILLION};
 use crate::statements::chart_index;
 use crate::sum::{DebitsAndCredits, PostingSide};
-use fen_book::reversal::further_reversal_id;
+use fen_book::reversal::reversal_id_after_rejections;
 use fen_book::{
     Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags, TransferId,
 };
@@ -498,7 +498,7 @@ pub fn reversal_chain(
             let id = if is_between_internal {
                 internal::colocated_transfer_id(payer, &[b"exchange back", &order_id_bytes, &[n]])
             } else {
-                further_reversal_id(leg.id, rejected_attempts)
+                reversal_id_after_rejections(leg.id, rejected_attempts)
             };
             Transfer {
                 id,

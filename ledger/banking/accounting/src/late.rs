@@ -13,7 +13,7 @@ use crate::sum::DebitsAndCredits;
 use fen_book::purpose::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE};
 use fen_book::{AccountId, Amount, Code, LedgerCode, Transfer, TransferId};
 use fen_connection::Connection;
-use fen_ledger::search::{Bounds, FOUND_MAX};
+use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{Period, TransferSearch};
 use fen_terms::Day;
 use std::collections::BTreeMap;
@@ -68,7 +68,7 @@ pub fn backdated_entry_totals(
     let search = TransferSearch {
         code: Bounds::only(Code::new(LATE_ENTRY_CODE)),
         user_data_128: Bounds::only(REFERENCE),
-        limit: FOUND_MAX,
+        limit: SEARCH_LIMIT_MAX,
         ..TransferSearch::default()
     };
     let period = Period::Booked { first: to_business_date(next), last: to_business_date(today) };

@@ -18,7 +18,7 @@ use crate::rates::ExchangeRates;
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::{Account, AccountId, Amount, Code};
 use fen_connection::Connection;
-use fen_ledger::search::{Bounds, FOUND_MAX};
+use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{Period, TransferSearch};
 use fen_messages::message;
 use fen_terms::Day;
@@ -188,7 +188,7 @@ pub fn closing_transfer_totals(
 ) -> Result<Vec<(Account, DebitsAndCredits)>, AccountingError> {
     let search = TransferSearch {
         code: Bounds::only(Code::new(internal::YEAR_END_CLOSING_CODE)),
-        limit: FOUND_MAX,
+        limit: SEARCH_LIMIT_MAX,
         ..Default::default()
     };
     let period = Period::Booked { first: to_business_date(first), last: to_business_date(last) };

@@ -8,7 +8,7 @@
 //! purpose of a payment. Like any chain, a voucher with more than two lines cannot span shards.
 
 use crate::sum::PostingSide;
-use fen_book::reversal::further_reversal_id;
+use fen_book::reversal::reversal_id_after_rejections;
 use fen_book::voucher::{VOUCHER_CODE, VOUCHER_USER_DATA_MARKER};
 use fen_book::{AccountId, Amount, Code, LedgerCode, Transfer, TransferFlags, TransferId};
 use fen_payments::ids::FileIds;
@@ -94,7 +94,7 @@ fn link_transfers(mut transfers: Vec<Transfer>) -> Vec<Transfer> {
 /// the transfer that caused it, so `rejected_attempts` has a count for each transfer of the new chain.
 pub fn build_reversal_chain(legs: &[Transfer], rejected_attempts: &[u64]) -> Vec<Transfer> {
     let reverse = |(leg, &rejected_attempts): (&Transfer, &u64)| Transfer {
-        id: further_reversal_id(leg.id, rejected_attempts),
+        id: reversal_id_after_rejections(leg.id, rejected_attempts),
         debit_account_id: leg.credit_account_id,
         credit_account_id: leg.debit_account_id,
         amount: leg.amount,

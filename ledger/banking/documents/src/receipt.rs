@@ -5,7 +5,7 @@ use crate::model::CustomerDocument;
 use crate::postings::merge_loan_event_lines;
 use crate::source::{DocumentSource, format_account_number};
 use crate::statement::is_customer_account;
-use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id, reversed_payment_id};
+use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections, reversed_payment_id};
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_connection::ConnectionError;
 use fen_customers::payment_purpose_key;
@@ -155,8 +155,9 @@ impl DocumentSource<'_> {
 
     /// Returns the transfer that reversed a payment or loan event, if any.
     fn find_reversal(&self, transfer: &Transfer) -> Result<Option<Transfer>, DocumentError> {
-        let mut ids: Vec<TransferId> =
-            (0..REVERSAL_ATTEMPTS_MAX).map(|rejected| further_reversal_id(transfer.id, rejected)).collect();
+        let mut ids: Vec<TransferId> = (0..REVERSAL_ATTEMPTS_MAX)
+            .map(|rejected| reversal_id_after_rejections(transfer.id, rejected))
+            .collect();
         // If the reversal of a loan event was given no id, its id is the bitwise complement of the event's id.
         ids.extend(loan_posting(transfer).map(|_| TransferId::new(!transfer.id.get())));
         Ok(self.connection.transfers(ids)?.into_iter().flatten().next())

@@ -139,7 +139,7 @@ impl ItemOperation {
 }
 
 /// The sentinel amount for a repayment of whatever is currently due.
-pub const AMOUNT_DUE_SENTINEL: u128 = fen_book::loan::order::DUE.get();
+pub const AMOUNT_DUE_SENTINEL: u128 = fen_book::loan::order::ALL_AMOUNTS_DUE.get();
 
 /// Legacy ids under which an item's accounts may exist in the ledger.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]

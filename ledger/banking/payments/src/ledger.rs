@@ -4,10 +4,10 @@
 //! have their own implementations.
 
 use crate::outcome::ItemStatus;
-use fen_book::loan::command::ORDERS_MAX;
+use fen_book::loan::command::LOAN_OPERATIONS_MAX;
 use fen_book::loan::order::LoanOrder;
 use fen_book::loan::product::Product;
-use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, Instructions, Which};
+use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, InstructionFilter, Instructions};
 use fen_book::{
     Account, AccountFlags, AccountId, BusinessDate, EVENTS_MAX, Outcome, Position, Reply, Timestamp,
     Transfer, TransferId,
@@ -116,7 +116,7 @@ pub trait PaymentLedger {
     ///
     /// # Errors
     /// Returns an error if the request to the ledger fails.
-    fn standing_instructions(&self, filter: Which) -> Result<Instructions, LedgerError>;
+    fn standing_instructions(&self, filter: InstructionFilter) -> Result<Instructions, LedgerError>;
 
     /// Returns the limits on how many items are sent at a time.
     fn batch_limits(&self) -> BatchLimits;
@@ -224,7 +224,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         Ok(self.0.batches(message_id.map(str::to_owned))?)
     }
 
-    fn standing_instructions(&self, filter: Which) -> Result<Instructions, LedgerError> {
+    fn standing_instructions(&self, filter: InstructionFilter) -> Result<Instructions, LedgerError> {
         Ok(self.0.standing(filter)?)
     }
 
@@ -238,7 +238,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
                 transfers: (EVENTS_MAX / 4 * shards).min(EVENTS_MAX),
                 // Each command waits for its replicas. Half the maximum size barely slows the file and halves
                 // the wait of other callers.
-                orders: ORDERS_MAX / 2,
+                orders: LOAN_OPERATIONS_MAX / 2,
                 // A chain cannot span shards.
                 chain: 0,
                 in_flight: 3,

@@ -3,7 +3,7 @@
 use crate::ids::FileIds;
 use crate::item::{ItemOperation, PaymentItem};
 use crate::rules::{PastDatePolicy, PaymentFileRules};
-use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, Transfer, TransferFlags,
     TransferId,
@@ -89,7 +89,7 @@ impl ItemCommandBuilder<'_> {
                     account_id: AccountId::new(item.credit),
                     amount: Amount::new(amount),
                     terms: item.terms.as_deref().cloned().unwrap_or_default(),
-                    facts: Facts::default(),
+                    facts: OriginationData::default(),
                 }))
             } else {
                 LoanAction::Repay {

@@ -31,7 +31,7 @@ use collect::is_insufficient_funds;
 use fen_book::loan::holidays::Holidays;
 use fen_book::loan::status::LoanStatus;
 use fen_book::payment_files::{
-    Acceptance, BatchEntry, BatchOrder, BatchProgress, BatchState, Decision, Next,
+    Acceptance, BatchEntry, BatchNextStep, BatchOrder, BatchProgress, BatchState, Decision,
 };
 use fen_book::{
     Account, Amount, BusinessDate, CreateTransferStatus, EVENTS_MAX, Timestamp, Transfer, TransferFlags,
@@ -424,7 +424,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             self.await_oldest_command()?;
         }
         if self.last_report.elapsed() >= PROGRESS_REPORT_INTERVAL {
-            self.report_progress(Next::GoesOn)?;
+            self.report_progress(BatchNextStep::GoesOn)?;
         }
         self.pace.pause_if_contended(|| books.command_count());
         Ok(())
@@ -614,7 +614,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
 
     /// Syncs the outcomes and then reports to the registry, so that the registry is never ahead of durable
     /// state.
-    fn report_progress(&mut self, next: Next) -> Result<(), RunError> {
+    fn report_progress(&mut self, next: BatchNextStep) -> Result<(), RunError> {
         self.spool.sync()?;
         let command = BatchOrder::Report { key: self.job.entry.file.key, progress: self.progress, next };
         self.send_to_registry(&command)?;
@@ -637,8 +637,8 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             on_progress(&self.progress);
         }
         let next = match self.next_due_on {
-            Some(day) => Next::WaitsFor(BusinessDate::new(day.number())),
-            None => Next::Done,
+            Some(day) => BatchNextStep::WaitsFor(BusinessDate::new(day.number())),
+            None => BatchNextStep::Done,
         };
         if self.pass == ItemAction::Hold && self.next_due_on.is_none() {
             self.decide_post_or_void()?;

@@ -23,7 +23,7 @@ use crate::run::RunError;
 pub use crate::texts::RegistrationSummary;
 use crate::texts::{INITIATING_PARTY, InstructionTextWriter, RemittanceStore};
 use crate::values::{currency_code, format_id, format_money};
-use fen_book::payment_files::{BatchFile, BatchOrder, BatchStatus, Instruction, Which};
+use fen_book::payment_files::{BatchFile, BatchOrder, BatchStatus, Instruction, InstructionFilter};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
 use fen_terms::{Day, Period};
 use serde_json::json;
@@ -75,7 +75,7 @@ pub fn register_standing_instructions(
     let mut source = open(BufReader::new(file), rules)?;
     let (mut summary, mut text_writer) =
         (RegistrationSummary::default(), InstructionTextWriter::begin(file_store.directory())?);
-    let existing = books.standing_instructions(Which::All)?.found.into_iter();
+    let existing = books.standing_instructions(InstructionFilter::All)?.found.into_iter();
     let mut existing: HashMap<String, Vec<Instruction>> =
         existing.fold(HashMap::new(), |mut existing, instruction| {
             existing.entry(normalize_id(&instruction.name)).or_default().push(instruction);
@@ -180,7 +180,7 @@ pub fn register_due_instruction_files(
     today: Day,
 ) -> Result<Option<Day>, RunError> {
     loop {
-        let current = books.standing_instructions(Which::OfDay)?;
+        let current = books.standing_instructions(InstructionFilter::OfDay)?;
         let started = Day::from_number(current.begun.get()).filter(|_| !current.found.is_empty());
         if let Some(day) = started {
             register_file_for_day(

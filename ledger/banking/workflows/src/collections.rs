@@ -2,7 +2,9 @@
 
 use crate::input::field_error;
 use crate::order::{CommandError, CommandOutcome, execute_agreement_command};
-use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{
+    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOrder,
+};
 use fen_book::collections::{CollectionAction, CollectionCaseOperation, LABEL_BYTES_MAX, is_valid_label};
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_connection::{Connection, ConnectionError, report_query};
@@ -165,7 +167,7 @@ pub fn record_reminders(
     cases: &[CollectionCase],
 ) -> Result<Vec<CommandOutcome>, CommandError> {
     let mut outcomes = Vec::with_capacity(cases.len());
-    for chunk in cases.chunks(AGREEMENT_ORDERS_MAX) {
+    for chunk in cases.chunks(AGREEMENT_OPERATIONS_MAX) {
         let orders = chunk.iter().map(|case| collection_command(case, CollectionAction::Remind)).collect();
         let results = books.execute_agreement_command(&AgreementCommand::Orders(orders))?;
         outcomes.extend(results.iter().map(CommandOutcome::from));

@@ -1,7 +1,7 @@
 //! Checks a new ledger's first business date. The first loan sets it permanently, because the business date
 //! only advances.
 
-use fen_book::loan::day_end::DAYS_AT_ONCE_MAX;
+use fen_book::loan::day_end::DAYS_PER_DAY_END_MAX;
 use fen_messages::{LocalizableMessage, message};
 use fen_terms::Day;
 
@@ -12,7 +12,7 @@ const FIRST_DATE_DAYS_AHEAD_MAX: i64 = 31;
 /// dates are allowed as far back as a single day-end can close.
 pub fn implausible_first_date_reason(first: Day, today: Day) -> Option<LocalizableMessage> {
     let ahead = i64::from(today.days_until(first));
-    let is_near = (-DAYS_AT_ONCE_MAX..=FIRST_DATE_DAYS_AHEAD_MAX).contains(&ahead);
+    let is_near = (-DAYS_PER_DAY_END_MAX..=FIRST_DATE_DAYS_AHEAD_MAX).contains(&ahead);
     let days = ahead.abs();
     (!is_near).then(|| {
         if ahead > 0 {

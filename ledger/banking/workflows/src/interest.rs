@@ -11,7 +11,7 @@ use fen_book::reversal::returned_payment;
 use fen_book::{AccountId, Balances, BusinessDate, TransferId};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_deposits::{
-    Deposit, DepositTerms, InterestBreakdown, Movement, PostingKind, RunningDeposit, TakenBack,
+    Deposit, DepositTerms, InterestBreakdown, Movement, PostingKind, ReversedPayment, RunningDeposit,
     breakdown_with_reversals, interest_with_reversals,
 };
 use fen_json::deposit_terms::parse_terms;
@@ -82,7 +82,7 @@ struct DepositHistory {
     is_closed: bool,
     deposit: Deposit,
     /// Reversed payments.
-    reversals: Vec<TakenBack>,
+    reversals: Vec<ReversedPayment>,
     /// Posted interest by booking date.
     posted: BTreeMap<Day, i128>,
 }
@@ -222,7 +222,7 @@ fn load_movements(
     deposit: &Deposit,
     value_dates: &BTreeMap<u128, Day>,
     postings: &mut BTreeMap<Day, i128>,
-) -> Result<(Vec<Movement>, Vec<TakenBack>), InterestError> {
+) -> Result<(Vec<Movement>, Vec<ReversedPayment>), InterestError> {
     let opened_on = deposit.opened_on;
     let (first, last) = (BusinessDate::new(opened_on.number()), BusinessDate::new(Day::MAX.number()));
     let request = StatementQuery {
@@ -265,7 +265,7 @@ fn load_movements(
             *sum = sum.saturating_add(amount);
             if let Some(payment) = returned_payment(&line.transfer) {
                 let payment = paid.get(&payment.get()).filter(|(_, paid)| paid.saturating_add(amount) == 0);
-                reversals.extend(payment.map(|(paid_on, paid)| TakenBack {
+                reversals.extend(payment.map(|(paid_on, paid)| ReversedPayment {
                     paid_on: *paid_on,
                     back_on: value_on,
                     amount: *paid,

@@ -9,9 +9,9 @@ use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::deposit::{ACCRUED_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
 use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::purpose::LATE_ENTRY_CODE;
-use fen_book::receivables::order::{Passing, ReceivableAction, ReceivableOrder};
-use fen_book::receivables::{DISCOUNT_CODE, DUE_CODE, RECOURSE_CODE, SALE_CODE};
-use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id, reversed_payment_id};
+use fen_book::receivables::order::{ReceivableAction, ReceivableAssignment, ReceivableOrder};
+use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, DISCOUNT_CODE, RECOURSE_CODE, SALE_CODE};
+use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections, reversed_payment_id};
 use fen_book::{
     AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
@@ -136,7 +136,9 @@ pub fn reverse_whole_operation(
 
 /// Returns the ids that a payment's reversal may have, up to the search limit.
 pub fn reversal_ids(payment: u128) -> Vec<TransferId> {
-    (0..8).map(|rejected_attempts| further_reversal_id(TransferId::new(payment), rejected_attempts)).collect()
+    (0..8)
+        .map(|rejected_attempts| reversal_id_after_rejections(TransferId::new(payment), rejected_attempts))
+        .collect()
 }
 
 /// Makes one attempt to reverse a payment and everything that belongs to it. `rejected_attempts` is the
@@ -154,10 +156,17 @@ fn try_reverse(
     {
         return Ok((legs.first().map_or(0, |leg| leg.id.get()), post_transfers(books, &legs)?));
     }
-    let id = further_reversal_id(payment.id, rejected_attempts);
+    let id = reversal_id_after_rejections(payment.id, rejected_attempts);
     if let Some((receivable_id, amount)) = purchased_receivable_share(books, payment)? {
         let (from, to) = (payment.debit_account_id, payment.credit_account_id);
-        let passing = Passing { id: id.get(), from, to, amount, with_recourse: false, is_elsewhere: false };
+        let passing = ReceivableAssignment {
+            id: id.get(),
+            from,
+            to,
+            amount,
+            with_recourse: false,
+            is_elsewhere: false,
+        };
         let act = ReceivableAction::Sell { passing, price: payment.amount };
         let sale = AgreementAction::Receivable(ReceivableOrder { receivable_id, act });
         let order =
@@ -190,7 +199,7 @@ fn irreversible_reason(payment: &Transfer) -> Option<&'static str> {
     }
     let is_system_generated = payment.id.get() >> 64 == u128::from(u64::MAX);
     is_system_generated.then(|| match payment.code.get() {
-        DUE_CODE | RECOURSE_CODE => {
+        CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE => {
             "this transfer paid the amount due on a receivable, which is now settled: refund it with \
              a separate payment"
         }
@@ -259,7 +268,13 @@ mod tests {
     #[test]
     fn system_generated_transfers_are_irreversible() {
         let deposit_codes = [INTEREST_CODE, TAX_CODE, PENALTY_CODE, ACCRUED_CODE, CHARGES_CODE, SWEEP_CODE];
-        let others = [RULE_REMAINDER_TRANSFER_CODE, DUE_CODE, RECOURSE_CODE, DISCOUNT_CODE, DAY_END_CODE];
+        let others = [
+            RULE_REMAINDER_TRANSFER_CODE,
+            CLAIM_DUE_PAYMENT_CODE,
+            RECOURSE_CODE,
+            DISCOUNT_CODE,
+            DAY_END_CODE,
+        ];
         for code in deposit_codes.into_iter().chain(others) {
             let payment = Transfer { id: TransferId::new(7), code: Code::new(code), ..Transfer::default() };
             let generated = Transfer { id: TransferId::new(u128::MAX << 64 | 7), ..payment };

@@ -6,7 +6,7 @@
 use crate::input::payer_account_id;
 use crate::order::{CommandError, CommandOutcome, submit_loan_event};
 use fen_book::Amount;
-use fen_book::loan::order::{DUE, LoanAction};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction};
 use fen_connection::Connection;
 use fen_terms::Day;
 
@@ -48,7 +48,7 @@ impl Repayment {
         let send = |action| submit_loan_event(books, self.id, self.loan, self.on, action);
         let repay = |amount| LoanAction::Repay { account_id, amount, in_advance: None };
         let (settles, minor) = match self.sum {
-            RepaymentAmount::Due => return send(repay(DUE)),
+            RepaymentAmount::Due => return send(repay(ALL_AMOUNTS_DUE)),
             RepaymentAmount::All => (true, self.amount_if_already_executed(books)?.unwrap_or(payoff)),
             RepaymentAmount::Minor(minor) => (payoff > 0 && minor >= payoff, minor),
         };

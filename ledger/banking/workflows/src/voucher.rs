@@ -7,12 +7,12 @@ use crate::input::field_error;
 use crate::order::{CommandError, CommandOutcome};
 use fen_accounting::PostingSide;
 use fen_accounting::voucher::{Voucher, build_reversal_chain, leg_ids, lines_from_legs};
-use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id};
+use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
 use fen_book::voucher::{VOUCHER_CODE, is_voucher};
 use fen_book::{BusinessDate, Code, CreateTransferStatus, Outcome, Transfer, TransferId};
 use fen_connection::{Connection, ConnectionError};
 use fen_customers::{CustomerDetails, CustomerFile, CustomerRequest, DetailField, payment_purpose_key};
-use fen_ledger::search::{Bounds, FOUND_MAX};
+use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{Period, TransferSearch};
 use fen_terms::Day;
 use serde_json::{Value, json};
@@ -103,7 +103,8 @@ fn lookup_voucher_legs(books: &dyn Connection, id: u128) -> Result<Vec<Transfer>
 
 /// Returns the transfer that reversed the first leg of a voucher, if there is one.
 fn find_reversal(books: &dyn Connection, id: u128) -> Result<Option<Transfer>, ConnectionError> {
-    let ids = (0..REVERSAL_ATTEMPTS_MAX).map(|attempts| further_reversal_id(TransferId::new(id), attempts));
+    let ids = (0..REVERSAL_ATTEMPTS_MAX)
+        .map(|attempts| reversal_id_after_rejections(TransferId::new(id), attempts));
     Ok(books.transfers(ids.collect())?.into_iter().flatten().next())
 }
 
@@ -136,7 +137,7 @@ pub fn reverse_voucher(books: &dyn Connection, id: u128) -> Result<(u128, Comman
 /// Returns the ids of the vouchers that were booked in a period.
 fn booked_voucher_ids(books: &dyn Connection, first: Day, last: Day) -> Result<Vec<u128>, ConnectionError> {
     let code = Bounds::only(Code::new(VOUCHER_CODE));
-    let search = TransferSearch { code, limit: FOUND_MAX, ..TransferSearch::default() };
+    let search = TransferSearch { code, limit: SEARCH_LIMIT_MAX, ..TransferSearch::default() };
     let period =
         Period::Booked { first: BusinessDate::new(first.number()), last: BusinessDate::new(last.number()) };
     let (mut ids, mut cursor) = (Vec::new(), None);

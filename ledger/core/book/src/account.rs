@@ -28,12 +28,12 @@ impl AccountFlags {
     /// Internal: the account has a spending restriction, or some of its funds are held.
     pub const RESTRICTED: Self = Self(1 << 13);
     /// Internal: the account is a deposit, so its end-of-day balance matters.
-    pub const EARNS: Self = Self(1 << 14);
+    pub const INTEREST_BEARING: Self = Self(1 << 14);
     /// Internal: the account has a limit record.
     pub const HAS_LIMIT: Self = Self(1 << 15);
 
     /// All internal flags.
-    pub(crate) const INTERNAL: Self = Self::RESTRICTED.with(Self::EARNS).with(Self::HAS_LIMIT);
+    pub(crate) const INTERNAL: Self = Self::RESTRICTED.with(Self::INTEREST_BEARING).with(Self::HAS_LIMIT);
 
     /// All flags with their names in `fen exec`, in bit order.
     pub const NAMES: [(&'static str, Self); 6] = [

@@ -108,7 +108,7 @@ impl Accounts {
     /// Returns the slot of the account with this id.
     #[inline]
     pub fn slot_of(&self, id: AccountId) -> Option<AccountSlot> {
-        self.any_slot_of(id).filter(|_| self.serves(id))
+        self.slot_including_unserved(id).filter(|_| self.serves(id))
     }
 
     /// Returns whether this book serves the account. Always true unless the shard has been split.
@@ -123,7 +123,7 @@ impl Accounts {
     /// Like [`Accounts::slot_of`], but includes accounts served by another shard, because the journal refers
     /// to all of them.
     #[inline]
-    pub fn any_slot_of(&self, id: AccountId) -> Option<AccountSlot> {
+    pub fn slot_including_unserved(&self, id: AccountId) -> Option<AccountSlot> {
         let hash = hash_of(id.get());
         let found = self.index.find(hash, |slot| self.id_of(AccountSlot::new(slot)) == id);
         found.or_else(|| self.find_slot_in_packed_index(hash, id)).map(AccountSlot::new)

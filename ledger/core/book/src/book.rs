@@ -119,7 +119,7 @@ impl Book {
 
     /// Activates a behaviour version. The version never decreases. For callers that store the version in
     /// their own log.
-    pub fn set_behaviour(&mut self, version: Behaviour) {
+    pub fn set_behaviour_version(&mut self, version: Behaviour) {
         self.start_recording_callers(version);
         let previous = self.loans.behaviour;
         self.loans.behaviour = previous.max(version);
@@ -182,7 +182,7 @@ impl Book {
     }
 
     /// Evicts the full chunk `number`, which storage has sealed and indexed. No result changes.
-    pub fn forget_chunk(&mut self, number: u32) {
+    pub fn evict_sealed_chunk(&mut self, number: u32) {
         self.tail.evict_chunk(number);
     }
 
@@ -213,7 +213,7 @@ impl Book {
 
     /// Allows the next command's transfers to be steps of cross-shard payments, as built by
     /// [`clearing`](crate::clearing). Called by a log owner that has this information.
-    pub fn moves_between_shards(&mut self) {
+    pub fn allow_cross_shard_steps(&mut self) {
         self.is_cross_shard = true;
     }
 

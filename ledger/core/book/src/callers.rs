@@ -13,7 +13,7 @@ use crate::transfer::{Transfer, TransferFlags};
 /// The number of records after which the caller's name is recorded again.
 pub const CALLER_RECORD_INTERVAL: u64 = 4_096;
 /// The maximum length of a caller's name.
-pub const NAME_MAX: usize = 200;
+pub const CALLER_NAME_BYTES_MAX: usize = 200;
 
 /// The book's view of the callers recorded in history.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -65,7 +65,7 @@ impl CallerTrackingState {
 }
 
 /// Returns the name in the nearest caller record. `records` must be ordered newest first.
-pub fn caller_in(records: impl Iterator<Item = Transfer>) -> Option<String> {
+pub fn latest_recorded_caller(records: impl Iterator<Item = Transfer>) -> Option<String> {
     caller_before(records, Timestamp::MAX)
 }
 
@@ -96,7 +96,10 @@ pub fn caller_before(records: impl Iterator<Item = Transfer>, timestamp: Timesta
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{CALLER_RECORD_INTERVAL as TOLD_EVERY, RecordedCallers as CallersTold};
+pub use self::{
+    CALLER_NAME_BYTES_MAX as NAME_MAX, CALLER_RECORD_INTERVAL as TOLD_EVERY, RecordedCallers as CallersTold,
+    latest_recorded_caller as caller_in,
+};
 
 #[cfg(test)]
 mod tests {

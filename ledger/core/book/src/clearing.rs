@@ -121,7 +121,7 @@ pub(crate) fn debits_clearing_account(transfer: &Transfer) -> bool {
 
 /// Builds the transfer for the payer's shard that reserves a payment until the payee's shard decides.
 #[inline]
-pub fn sent(request: &Transfer, clearing: AccountId) -> Transfer {
+pub fn outgoing_reservation(request: &Transfer, clearing: AccountId) -> Transfer {
     Transfer {
         credit_account_id: clearing,
         pending_id: TransferId::new(request.credit_account_id.get()),
@@ -133,7 +133,7 @@ pub fn sent(request: &Transfer, clearing: AccountId) -> Transfer {
 
 /// Builds the transfer for the payee's shard that receives a payment.
 #[inline]
-pub fn arriving(request: &Transfer, clearing: AccountId) -> Transfer {
+pub fn incoming_leg(request: &Transfer, clearing: AccountId) -> Transfer {
     Transfer {
         debit_account_id: clearing,
         pending_id: TransferId::new(request.debit_account_id.get()),
@@ -146,7 +146,7 @@ pub fn arriving(request: &Transfer, clearing: AccountId) -> Transfer {
 /// Builds the decision for the payer's shard: the amount that the payee received, or the reason why the
 /// payee's shard rejected the payment.
 #[inline]
-pub fn decided(reservation: &Transfer, amount: Result<Amount, CreateTransferStatus>) -> Transfer {
+pub fn reservation_outcome(reservation: &Transfer, amount: Result<Amount, CreateTransferStatus>) -> Transfer {
     let decision = match amount {
         Ok(_) => TransferFlags::POST_PENDING_TRANSFER,
         Err(_) => TransferFlags::VOID_PENDING_TRANSFER,
@@ -178,7 +178,10 @@ pub fn to_submitted_transfer(record: &Transfer) -> Transfer {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::to_submitted_transfer as as_asked;
+pub use self::{
+    incoming_leg as arriving, outgoing_reservation as sent, reservation_outcome as decided,
+    to_submitted_transfer as as_asked,
+};
 
 #[cfg(test)]
 mod tests {

@@ -3,12 +3,12 @@
 pub use crate::outcome::{CHAIN_ENDS_MAX, ChainOutcome, EVENTS_MAX, OpeningStatus, Outcome, Receipt};
 
 use crate::account::{Account, Balances};
-use crate::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementCommand};
+use crate::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand};
 use crate::agreement::status::AgreementStatus;
 use crate::behaviour::Behaviour;
-use crate::callers::NAME_MAX;
+use crate::callers::CALLER_NAME_BYTES_MAX;
 use crate::error::DecodeError;
-use crate::loan::command::{LoanCommand, LoanReply, ORDERS_MAX};
+use crate::loan::command::{LOAN_OPERATIONS_MAX, LoanCommand, LoanReply};
 use crate::opening::{AccountOpening, ChainEnd, LimitChange};
 use crate::payment_files::{BatchOrder, BatchReply};
 use crate::quantity::{AccountId, Amount, Timestamp, TransferId};
@@ -81,11 +81,15 @@ pub mod kind {
     /// Commands for payment and loan files.
     pub const BATCH: u16 = 8;
     /// Activates a behaviour version.
-    pub const BEHAVE: u16 = 9;
+    pub const SET_BEHAVIOUR_VERSION: u16 = 9;
     /// Deposit products and account agreements.
     pub const AGREEMENTS: u16 = 10;
     /// Names the caller of the following commands.
     pub const CALLER: u16 = 200;
+
+    // Deprecated name from earlier releases.
+    #[doc(hidden)]
+    pub use self::SET_BEHAVIOUR_VERSION as BEHAVE;
 }
 
 impl<'a> Command<'a> {
@@ -104,7 +108,7 @@ impl<'a> Command<'a> {
             Command::Loans(body) => (kind::LOANS, body),
             Command::Batch(body) => (kind::BATCH, body),
             Command::Agreements(body) => (kind::AGREEMENTS, body),
-            Command::Behave(version) => (kind::BEHAVE, version.as_bytes()),
+            Command::Behave(version) => (kind::SET_BEHAVIOUR_VERSION, version.as_bytes()),
             Command::Caller(name) => (kind::CALLER, name.as_bytes()),
             Command::Unreadable { kind, body } => (*kind, body),
         }
@@ -116,7 +120,7 @@ impl<'a> Command<'a> {
     /// # Errors
     /// Returns an error message if this release does not know the kind, which means that a newer release
     /// wrote it.
-    pub fn of_log(number: u16, body: &'a [u8]) -> Result<Self, String> {
+    pub fn decode_log_entry(number: u16, body: &'a [u8]) -> Result<Self, String> {
         match Self::decode(number, body) {
             Err(_)
                 if (kind::CREATE_ACCOUNTS..=kind::BATCH).contains(&number) || number == kind::AGREEMENTS =>
@@ -159,11 +163,11 @@ impl<'a> Command<'a> {
                 AgreementCommand::parse(body)?;
                 Command::Agreements(body)
             }
-            kind::BEHAVE => Command::Behave(
+            kind::SET_BEHAVIOUR_VERSION => Command::Behave(
                 Behaviour::ref_from_bytes(body).map_err(|_| DecodeError::BehaviourVersion { bytes })?,
             ),
             kind::CALLER => {
-                let name = core::str::from_utf8(body).ok().filter(|name| name.len() <= NAME_MAX);
+                let name = core::str::from_utf8(body).ok().filter(|name| name.len() <= CALLER_NAME_BYTES_MAX);
                 Command::Caller(name.ok_or(DecodeError::CallerName { bytes })?)
             }
             _ => return Err(DecodeError::UnknownKind { kind: number, bytes }),
@@ -196,8 +200,8 @@ impl<'a> Command<'a> {
         match self {
             Command::OpenAccounts(_) => EVENTS_MAX / 2,
             Command::EndChains(_) => CHAIN_ENDS_MAX,
-            Command::Loans(_) => ORDERS_MAX,
-            Command::Agreements(_) => AGREEMENT_ORDERS_MAX,
+            Command::Loans(_) => LOAN_OPERATIONS_MAX,
+            Command::Agreements(_) => AGREEMENT_OPERATIONS_MAX,
             Command::Batch(_) => 1,
             Command::CreateAccounts(_)
             | Command::CreateTransfers(_)

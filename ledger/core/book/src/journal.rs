@@ -45,7 +45,7 @@ pub use OpeningBalance as Touch;
 /// tracks an account's balances also needs the released amount, which this provides.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub struct PartPost {
+pub struct PartialPost {
     /// The pending transfer's amount, all of which the post released.
     pub pending_amount: Amount,
     /// The post's position in its chunk.
@@ -54,7 +54,7 @@ pub struct PartPost {
     pub reserved: [u32; 3],
 }
 
-const _: () = assert!(size_of::<PartPost>() == 32);
+const _: () = assert!(size_of::<PartialPost>() == 32);
 
 /// A full, immutable chunk.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -69,7 +69,7 @@ pub struct Chunk {
     pub slots: Vec<[AccountSlot; 2]>,
     /// One entry per partial post, in ascending position. Every other post, void and expiry released exactly
     /// the amount in its record.
-    pub part_posts: Vec<PartPost>,
+    pub part_posts: Vec<PartialPost>,
 }
 
 /// Means "no account" in [`Chunk::slots`].
@@ -81,3 +81,7 @@ impl Chunk {
         RecordNumber::new(u64::from(self.number) << CHUNK_BITS)
     }
 }
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::PartialPost as PartPost;

@@ -94,11 +94,11 @@ pub use command::{
 };
 pub use day_end_item::{DayEndItem, DayEndTask};
 pub use home::Side;
-pub use journal::{CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartPost};
+pub use journal::{CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartialPost};
 pub use loan::bank_days::BankDays;
 pub use opening::{AccountOpening, ChainEnd, LimitChange};
 pub use plan::first_difference;
-pub use prefetch::{Named, Prefetch};
+pub use prefetch::{Prefetch, ReferencedKeys};
 pub use quantity::{
     AccountId, AccountSlot, Amount, BusinessDate, Code, LedgerCode, RecordNumber, TIMESTAMP_MAX,
     TimeoutSeconds, Timestamp, TransferId,
@@ -136,4 +136,7 @@ pub mod young {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{TIMESTAMP_MAX as STAMP_MAX, Timestamp as Stamp, TimestampRange as StampRange};
+pub use self::{
+    PartialPost as PartPost, ReferencedKeys as Named, TIMESTAMP_MAX as STAMP_MAX, Timestamp as Stamp,
+    TimestampRange as StampRange,
+};

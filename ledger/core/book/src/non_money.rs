@@ -176,7 +176,7 @@ pub struct NonMoneyReader {
 
 impl NonMoneyReader {
     /// Returns whether a non-money record is partially read.
-    pub fn is_within(&self) -> bool {
+    pub fn is_mid_record(&self) -> bool {
         self.partial.is_some()
     }
 
@@ -219,7 +219,7 @@ impl NonMoneyReader {
 }
 
 /// Returns the non-money record that ends exactly at the end of `records`, if any.
-pub fn last_in(records: &[Transfer]) -> Option<NonMoneyRecord> {
+pub fn trailing_non_money_record(records: &[Transfer]) -> Option<NonMoneyRecord> {
     let is_header = |record: &Transfer| !record.code.is_zero();
     let (_, run) = records.split_at_checked(records.iter().rposition(is_header)?)?;
     let mut reader = NonMoneyReader::default();
@@ -234,7 +234,7 @@ pub fn last_in(records: &[Transfer]) -> Option<NonMoneyRecord> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::NonMoneyReadStep as Piece;
+pub use self::{NonMoneyReadStep as Piece, trailing_non_money_record as last_in};
 
 #[cfg(test)]
 mod tests {
@@ -261,10 +261,10 @@ mod tests {
             assert!(records.iter().all(|record| !record.is_transfer() && record.id.is_zero()));
             let mut reader = NonMoneyReader::default();
             let mut steps: Vec<NonMoneyReadStep> = records.iter().map(|record| reader.take(record)).collect();
-            assert_eq!(last_in(&records).as_ref(), Some(&written));
-            assert_eq!(last_in(&records[..records.len() - 1]), None);
+            assert_eq!(trailing_non_money_record(&records).as_ref(), Some(&written));
+            assert_eq!(trailing_non_money_record(&records[..records.len() - 1]), None);
             assert_eq!(steps.pop(), Some(NonMoneyReadStep::Whole(written)));
-            assert!(steps.iter().all(|step| *step == NonMoneyReadStep::Part) && !reader.is_within());
+            assert!(steps.iter().all(|step| *step == NonMoneyReadStep::Part) && !reader.is_mid_record());
         }
     }
 

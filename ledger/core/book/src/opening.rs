@@ -39,7 +39,7 @@ impl AccountOpening {
     }
 
     /// Returns whether both a debit and a credit balance are specified, which is rejected.
-    pub const fn has_two_sides(&self) -> bool {
+    pub const fn has_debit_and_credit_balance(&self) -> bool {
         !self.opening_debit.is_zero() && !self.opening_credit.is_zero()
     }
 

@@ -261,7 +261,7 @@ impl Pendings {
     }
 
     /// Returns the open transfers of a chain, in chain order.
-    pub fn of_chain(&self, chain: Timestamp) -> impl Iterator<Item = &Pending> {
+    pub fn in_linked_chain(&self, chain: Timestamp) -> impl Iterator<Item = &Pending> {
         self.by_chain
             .range((chain, Timestamp::ZERO)..=(chain, Timestamp::MAX))
             .map(|(_, position)| self.table.get(*position))

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The keys that a command refers to and that storage must look up, because their records may be sealed.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Named {
+pub struct ReferencedKeys {
     /// Transfers whose records are needed.
     pub ids: Vec<TransferId>,
     /// Pending transfers whose records and resolution records are needed, unless they are still open.
@@ -27,7 +27,7 @@ pub struct Named {
     pub stamps: Vec<Timestamp>,
 }
 
-impl Named {
+impl ReferencedKeys {
     /// Returns the keys that `command` refers to.
     pub fn by(command: &Command<'_>) -> Self {
         let mut keys = Self::default();
@@ -147,3 +147,7 @@ impl Prefetch {
         self.timestamps.contains(&timestamp)
     }
 }
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::ReferencedKeys as Named;

@@ -12,32 +12,40 @@ use crate::callers::RecordedCallers;
 use crate::command::{AccountFilter, BalanceLine, Command, QueryFilter};
 use crate::customer::{Customer, Customers};
 use crate::day_end_item::{DayEndItem, DayEndTask};
+use crate::deposit::product::DepositProduct;
 use crate::home::{Side, Slots};
+use crate::loan::bank_days::BankDays;
 use crate::loan::classes::Classes;
 use crate::loan::command::LoanCommand;
 use crate::loan::contract::Contract;
+use crate::loan::event::EventId;
+use crate::loan::fees::Fees;
 use crate::loan::holidays::Holidays;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::loans::{Loan, Loans};
 use crate::loan::money::{Money, Parts};
-use crate::loan::order::{LoanAction, LoanId};
+use crate::loan::order::{LoanAction, LoanId, LoanOrder};
 use crate::loan::product::{Product, SpecifiedTerms};
 use crate::loan::product_status::ProductStatus;
 use crate::loan::row::Row;
+use crate::loan::status::LoanStatus;
 use crate::movement::{AccountSide, Movement};
 use crate::non_money::NonMoneyReader;
+use crate::opening::AccountOpening;
 use crate::payment_files::{BatchEntry, Batches, Instruction, StandingInstructions};
 use crate::pendings::{Pending, Pendings};
-use crate::prefetch::{Named, Prefetch};
-use crate::purpose::register::Held;
+use crate::prefetch::{Prefetch, ReferencedKeys};
+use crate::purpose::register::{AccountHold, AccountRestrictions};
 use crate::purpose::{PaymentStep, RemotePayee};
 use crate::quantity::{AccountId, AccountSlot, BusinessDate, RecordNumber, Timestamp, TransferId};
 use crate::read::TimestampRange;
-use crate::receivables::order::{Passing, ReceivableAction};
+use crate::receivables::order::{ReceivableAction, ReceivableAssignment};
 use crate::receivables::register::Receivables;
 use crate::status::CreateTransferStatus;
+use crate::tables::Table;
 use crate::tail::Tail;
 use crate::transfer::{Transfer, TransferFlags};
+use fen_terms::{Day, Percent, Rounding};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[doc(hidden)]
@@ -115,7 +123,7 @@ impl Book {
     }
 
     pub fn behave(&mut self, version: Behaviour) {
-        self.set_behaviour(version);
+        self.set_behaviour_version(version);
     }
 
     pub fn pays_elsewhere(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
@@ -149,6 +157,22 @@ impl Book {
     pub fn rest_payments(&self, limit: usize) -> Vec<Transfer> {
         self.spending_rule_remainder_payments(limit)
     }
+
+    pub fn moves_between_shards(&mut self) {
+        self.allow_cross_shard_steps();
+    }
+
+    pub fn forget_chunk(&mut self, number: u32) {
+        self.evict_sealed_chunk(number);
+    }
+
+    pub fn agreed_on(&self, account_id: AccountId) -> Option<(AccountRestrictions, Option<Customer>)> {
+        self.restrictions_and_customer(account_id)
+    }
+
+    pub fn forget_sent(&mut self, id: TransferId) {
+        self.discard_moved_payment(id);
+    }
 }
 
 #[doc(hidden)]
@@ -170,6 +194,10 @@ impl Accounts {
 
     pub fn has_stamp(&self, timestamp: Timestamp) -> bool {
         self.has_timestamp(timestamp)
+    }
+
+    pub fn any_slot_of(&self, id: AccountId) -> Option<AccountSlot> {
+        self.slot_including_unserved(id)
     }
 }
 
@@ -210,6 +238,10 @@ impl NonMoneyReader {
     pub fn lose(&mut self) {
         self.discard_partial();
     }
+
+    pub fn is_within(&self) -> bool {
+        self.is_mid_record()
+    }
 }
 
 #[doc(hidden)]
@@ -230,6 +262,10 @@ impl BatchEntry {
 impl Instruction {
     pub fn fault(&self, name: &str) -> Option<String> {
         self.violated_invariant(name)
+    }
+
+    pub fn falls_on(&self, day: BusinessDate) -> bool {
+        self.is_due_on(day)
     }
 }
 
@@ -252,10 +288,14 @@ impl Pendings {
     pub fn decides(&self, pending: &Pending) -> bool {
         self.owns(pending)
     }
+
+    pub fn of_chain(&self, chain: Timestamp) -> impl Iterator<Item = &Pending> {
+        self.in_linked_chain(chain)
+    }
 }
 
 #[doc(hidden)]
-impl Named {
+impl ReferencedKeys {
     pub fn note_reversal(&mut self, transfer: &Transfer) {
         self.add_reversal(transfer);
     }
@@ -277,7 +317,7 @@ impl Prefetch {
 }
 
 #[doc(hidden)]
-impl Held {
+impl AccountHold {
     pub fn waits_for(&self) -> impl Iterator<Item = AccountId> + '_ {
         self.missing_approvers()
     }
@@ -292,7 +332,7 @@ impl TimestampRange {
 
 #[doc(hidden)]
 impl ReceivableAction {
-    pub fn passing(&self) -> Option<&Passing> {
+    pub fn passing(&self) -> Option<&ReceivableAssignment> {
         self.assignment()
     }
 }
@@ -314,6 +354,7 @@ impl CreateTransferStatus {
 #[doc(hidden)]
 impl AccountFlags {
     pub const AGREED: Self = Self::RESTRICTED;
+    pub const EARNS: Self = Self::INTEREST_BEARING;
 }
 
 #[doc(hidden)]
@@ -327,6 +368,14 @@ impl TransferFlags {
 impl AgreementCommand {
     pub fn refusal(&self) -> Option<AgreementStatus> {
         self.encoding_rejection()
+    }
+
+    pub fn is_one(body: &[u8]) -> bool {
+        Self::is_agreement_command(body)
+    }
+
+    pub fn order_id(&self) -> Option<u128> {
+        self.command_id()
     }
 }
 
@@ -353,6 +402,14 @@ impl Loans {
 
     pub fn to_watch(&self, accounts: &Accounts, limit: usize) -> Vec<LoanId> {
         self.watch_list(accounts, limit)
+    }
+
+    pub fn holds_event(&self, id: EventId) -> bool {
+        self.contains_event(id)
+    }
+
+    pub fn order(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOrder, Timestamp)> {
+        self.applied_operation(id, accounts)
     }
 }
 
@@ -407,6 +464,10 @@ impl Row {
     pub fn level_is_nothing(&self) -> bool {
         self.has_no_principal_or_interest()
     }
+
+    pub fn credited_open(&self) -> Money {
+        self.unpaid_credited_principal()
+    }
 }
 
 #[doc(hidden)]
@@ -414,11 +475,78 @@ impl Product {
     pub fn needs(&self) -> Behaviour {
         self.required_behaviour()
     }
+
+    pub fn first_contradiction(&self) -> Option<ProductStatus> {
+        self.first_validation_error()
+    }
+
+    pub fn is_rate_outside(&self, rate: Percent) -> bool {
+        self.is_rate_outside_band(rate)
+    }
+
+    pub fn contract_under(
+        &self,
+        loan_terms: &SpecifiedTerms,
+        behaviour: Behaviour,
+    ) -> Result<Contract, LoanStatus> {
+        self.contract_for_behaviour(loan_terms, behaviour)
+    }
 }
 
 #[doc(hidden)]
 impl crate::loan::view::LoanView {
-    pub fn moved_by(&self, event: crate::loan::event::EventId) -> Option<crate::Amount> {
+    pub fn moved_by(&self, event: EventId) -> Option<crate::Amount> {
         self.event_amount(event)
+    }
+}
+
+#[doc(hidden)]
+impl Table {
+    pub const OF_OPEN_CHUNK: [Table; 13] = Self::REWRITTEN_BY_EVERY_CHECKPOINT;
+}
+
+#[doc(hidden)]
+impl<'a> Command<'a> {
+    pub fn of_log(number: u16, body: &'a [u8]) -> Result<Self, String> {
+        Self::decode_log_entry(number, body)
+    }
+}
+
+#[doc(hidden)]
+impl BankDays {
+    pub fn close_of(&self, day: Day, now: Timestamp) -> Option<Timestamp> {
+        self.closing_timestamp(day, now)
+    }
+
+    pub fn value_day_of(&self, record: &Transfer) -> BusinessDate {
+        self.value_date_of(record)
+    }
+}
+
+#[doc(hidden)]
+impl Fees {
+    pub fn of_draw(&self, drawn: Money, rounding: &Rounding) -> Money {
+        self.fee_withheld_from_draw(drawn, rounding)
+    }
+}
+
+#[doc(hidden)]
+impl AccountOpening {
+    pub const fn has_two_sides(&self) -> bool {
+        self.has_debit_and_credit_balance()
+    }
+}
+
+#[doc(hidden)]
+impl Transfer {
+    pub const fn ended_id(&self) -> TransferId {
+        self.ended_pending_id()
+    }
+}
+
+#[doc(hidden)]
+impl DepositProduct {
+    pub fn first_contradiction(&self) -> Option<AgreementStatus> {
+        self.first_validation_error()
     }
 }

@@ -17,12 +17,12 @@ use uuid::Uuid;
 
 /// Returns the id of the reversal of a payment.
 pub fn reversal_id(payment: TransferId) -> TransferId {
-    further_reversal_id(payment, 0)
+    reversal_id_after_rejections(payment, 0)
 }
 
 /// Returns the reversal id to use after the given number of rejected attempts. The transfer carries that
 /// number in `user_data_64`.
-pub fn further_reversal_id(payment: TransferId, rejected: u64) -> TransferId {
+pub fn reversal_id_after_rejections(payment: TransferId, rejected: u64) -> TransferId {
     let name = if rejected == 0 { "reversal".to_owned() } else { format!("reversal {rejected}") };
     TransferId::new(Uuid::new_v5(&Uuid::from_u128(payment.get()), name.as_bytes()).as_u128())
 }
@@ -40,21 +40,22 @@ fn may_be_reversal_id(id: TransferId) -> bool {
 pub fn reversed_payment_id(transfer: &Transfer) -> Option<TransferId> {
     let payment = TransferId::new(transfer.user_data_128);
     let is_candidate = may_be_reversal_id(transfer.id) && !payment.is_zero();
-    (is_candidate && further_reversal_id(payment, transfer.user_data_64) == transfer.id).then_some(payment)
+    (is_candidate && reversal_id_after_rejections(payment, transfer.user_data_64) == transfer.id)
+        .then_some(payment)
 }
 
 /// Returns the number of rejected attempts to reverse `payment` before the attempt with this id, or `None` if
 /// the id is not such an attempt.
 pub(crate) fn rejected_attempts_before(id: TransferId, payment: TransferId) -> Option<u64> {
     let mut attempts = 0..if may_be_reversal_id(id) { REVERSAL_ATTEMPTS_MAX } else { 0 };
-    attempts.find(|rejected| further_reversal_id(payment, *rejected) == id)
+    attempts.find(|rejected| reversal_id_after_rejections(payment, *rejected) == id)
 }
 
 /// Returns the id of the previous attempt, which must be used up before this transfer can reverse the
 /// payment.
 pub(crate) fn previous_attempt_id(transfer: &Transfer) -> Option<TransferId> {
     let rejected = transfer.user_data_64.checked_sub(1)?;
-    Some(further_reversal_id(TransferId::new(transfer.user_data_128), rejected))
+    Some(reversal_id_after_rejections(TransferId::new(transfer.user_data_128), rejected))
 }
 
 /// Returns the payment that a record reverses, either directly or as a leg of the reversing transfer.
@@ -63,7 +64,7 @@ pub fn returned_payment(record: &Transfer) -> Option<TransferId> {
         let payment = TransferId::new(record.user_data_128);
         let is_leg = is_clearing(record.debit_account_id)
             && !payment.is_zero()
-            && record.id == step_id(further_reversal_id(payment, record.user_data_64), Step::Leg);
+            && record.id == step_id(reversal_id_after_rejections(payment, record.user_data_64), Step::Leg);
         is_leg.then_some(payment)
     })
 }
@@ -75,6 +76,10 @@ pub(crate) fn is_reversal(record: &Transfer) -> bool {
 
 #[doc(hidden)]
 pub use self::{REVERSAL_ATTEMPTS_MAX as TRIES_MAX, reversed_payment_id as takes_back};
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::reversal_id_after_rejections as further_reversal_id;
 
 #[cfg(test)]
 mod tests {

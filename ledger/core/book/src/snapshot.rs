@@ -16,7 +16,7 @@ use crate::decision::register::{DecisionTable, Decisions};
 use crate::deposit::register::{ClosingBalanceTable, DepositTable, Deposits};
 use crate::deposit::value_days::PackedValueDaysTable;
 use crate::error::RestoreError;
-use crate::journal::{Chunk, OpeningBalance, PartPost};
+use crate::journal::{Chunk, OpeningBalance, PartialPost};
 use crate::loan::loans::Loans;
 use crate::loan::register::{EventRecord, LoanRecord, OriginationRecord};
 use crate::loan::{LoanTableRecordCounts, LoanTables};
@@ -88,7 +88,7 @@ impl Default for Header {
 }
 
 /// The state captured when a checkpoint starts.
-pub struct Frozen {
+pub struct FrozenCheckpoint {
     /// The header, which is stored in the checkpoint as bytes.
     pub header: Header,
     /// The pages of the open chunk. They are copied immediately and total at most 17 MiB.
@@ -132,7 +132,7 @@ fn split_bytes_into_pages(table: Table, bytes: &[u8]) -> impl Iterator<Item = Ta
 impl Book {
     /// Fixes the point in time of a checkpoint. [`Book::take_frozen`] then returns the pages that changed
     /// since the previous one.
-    pub fn freeze(&mut self) -> Frozen {
+    pub fn freeze(&mut self) -> FrozenCheckpoint {
         let retired = self.checkpoint_retired_record_list();
         self.accounts.table.freeze();
         self.accounts.limits.freeze();
@@ -178,7 +178,7 @@ impl Book {
             pages.extend(split_bytes_into_pages(Table::Behaviour, &behaviour_bytes));
         }
         pages.extend(split_bytes_into_pages(Table::Retirement, &retired));
-        Frozen { header, pages }
+        FrozenCheckpoint { header, pages }
     }
 
     /// Returns about `pages_max` pages of the last freeze, or none once all have been taken.
@@ -250,7 +250,7 @@ pub struct Restore {
     pendings: PagedTable<Pending, { per_page::<Pending>() }>,
     records: PagedTable<Transfer, { per_page::<Transfer>() }>,
     opening_balances: PagedTable<OpeningBalance, { per_page::<OpeningBalance>() }>,
-    part_posts: PagedTable<PartPost, { per_page::<PartPost>() }>,
+    part_posts: PagedTable<PartialPost, { per_page::<PartialPost>() }>,
     loans: Vec<u8>,
     loan_tables: LoanTables,
     batches: Vec<u8>,
@@ -514,3 +514,7 @@ impl Restore {
         })
     }
 }
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::FrozenCheckpoint as Frozen;

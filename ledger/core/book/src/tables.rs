@@ -108,7 +108,7 @@ impl Table {
 
     /// The tables of the open chunk, and those that are stored as bytes, such as the products and the payment
     /// files. Every checkpoint contains all of their pages and reuses none from an earlier checkpoint.
-    pub const OF_OPEN_CHUNK: [Table; 13] = [
+    pub const REWRITTEN_BY_EVERY_CHECKPOINT: [Table; 13] = [
         Table::Records,
         Table::Touches,
         Table::PartPosts,

@@ -6,7 +6,7 @@
 use crate::account::Balances;
 use crate::accounts::{index_to_slot, slot_to_index};
 use crate::bank_ids::HighestIds;
-use crate::journal::{CHUNK_RECORDS, Chunk, OpeningBalance, PartPost};
+use crate::journal::{CHUNK_RECORDS, Chunk, OpeningBalance, PartialPost};
 use crate::quantity::{AccountSlot, Amount, RecordNumber, Timestamp, TransferId};
 use crate::slots::{SlotIndex, hash_of};
 use crate::transfer::{Transfer, TransferFlags};
@@ -46,7 +46,7 @@ impl ChunkIndex {
             self.ids.insert(hash_of(record.id.get()), position);
             self.highest.record(record.id.get());
         }
-        if !record.ended_id().is_zero() {
+        if !record.ended_pending_id().is_zero() {
             self.resolutions.insert(record.pending_id, position);
         }
     }
@@ -205,7 +205,7 @@ impl Tail {
     #[inline]
     pub(crate) fn record_partial_post(&mut self, pending_amount: Amount) {
         let position = index_to_slot(self.open.records.len()).get();
-        self.open.part_posts.push(PartPost { pending_amount, position, reserved: [0; 3] });
+        self.open.part_posts.push(PartialPost { pending_amount, position, reserved: [0; 3] });
     }
 
     /// Evicts a full chunk that storage has sealed and indexed. Does nothing if the chunk is unknown or not

@@ -13,7 +13,7 @@ pub const EXCHANGE_CODE: u16 = 9_902;
 /// The `user_data_128` of all late entries, which lets an index find them: the bytes of `fen late`.
 pub const LATE_ENTRY_REFERENCE: u128 = 0x6665_6e20_6c61_7465;
 /// The code of the transfer that pays a holder when a claim is due.
-pub const DUE_CODE: u16 = 9_421;
+pub const CLAIM_DUE_PAYMENT_CODE: u16 = 9_421;
 /// The code of the transfer by which a party liable under recourse pays a part's holder.
 pub const RECOURSE_CODE: u16 = 9_423;
 /// The `user_data_64` of a cross-shard payment of an amount due, whose `user_data_32` is its value date.
@@ -123,7 +123,11 @@ impl Transfer {
     }
 
     /// Returns the id of the pending transfer that this journal record ends, or zero if it ends none.
-    pub const fn ended_id(&self) -> TransferId {
+    pub const fn ended_pending_id(&self) -> TransferId {
         if self.flags.intersects(TransferFlags::CROSS_SHARD) { TransferId::ZERO } else { self.pending_id }
     }
 }
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::CLAIM_DUE_PAYMENT_CODE as DUE_CODE;

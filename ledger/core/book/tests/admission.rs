@@ -8,7 +8,7 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::fees::{FeeRule, Fees};
 use fen_book::loan::holidays::Holidays;
 use fen_book::loan::money::Money;
-use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData};
 use fen_book::loan::product::{Band, Funder, Limits, Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::payment_files::BatchOrder;
@@ -78,7 +78,7 @@ fn draw_with_too_many_due_dates_passes_admission() {
         account_id: AccountId::new(1),
         amount: Amount::new(100),
         terms: SpecifiedTerms { due_dates: Some(days(1_201)), ..SpecifiedTerms::default() },
-        facts: Facts::default(),
+        facts: OriginationData::default(),
     };
     let action = LoanAction::Disburse(Box::new(opening));
     let operation = LoanOrder { id: 1, loan_id: 1, effective_on: BusinessDate::new(20_000), act: action };
@@ -91,13 +91,16 @@ fn undecodable_entry_only_advances_the_clock() {
         [(kind::LOANS, &[1_u8, 2, 3][..]), (kind::BATCH, &[9]), (kind::CREATE_ACCOUNTS, &[0; 7])]
     {
         assert!(Command::decode(number, body).is_err());
-        let command = Command::of_log(number, body).unwrap();
+        let command = Command::decode_log_entry(number, body).unwrap();
         assert_eq!(command.encode(), (number, body), "an undecodable entry round-trips unchanged");
         let mut book = Book::new();
         assert_eq!(book.apply(&command, Timestamp::new(7), &Prefetch::empty()), Reply::Done);
         assert_eq!((book.clock(), book.accounts().len()), (Timestamp::new(7), 0));
     }
-    assert!(Command::of_log(u16::MAX, &[]).is_err(), "a command kind from a newer release is an error");
+    assert!(
+        Command::decode_log_entry(u16::MAX, &[]).is_err(),
+        "a command kind from a newer release is an error"
+    );
 }
 
 #[test]

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::payment_files::{
-    Acceptance, BatchFile, BatchOrder, BatchProgress, Decision, Instruction, Next,
+    Acceptance, BatchFile, BatchNextStep, BatchOrder, BatchProgress, Decision, Instruction,
 };
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
 use fen_terms::{Period, PeriodUnit};
@@ -52,9 +52,9 @@ fn commands() -> Vec<BatchOrder> {
         enter(Acceptance::Held),
         BatchOrder::Release { key: 5, by: "bo".into() },
         BatchOrder::Cancel { key: 5, by: "bo".into() },
-        report(Next::GoesOn),
-        report(Next::WaitsFor(BusinessDate::new(20_531))),
-        report(Next::Done),
+        report(BatchNextStep::GoesOn),
+        report(BatchNextStep::WaitsFor(BusinessDate::new(20_531))),
+        report(BatchNextStep::Done),
         BatchOrder::Decide { key: 5, decision: Decision::Post },
         BatchOrder::Decide { key: 5, decision: Decision::Void },
         BatchOrder::Instruct(Box::new(instruction(None, None))),
@@ -97,7 +97,7 @@ fn unknown_kinds_and_variants_are_rejected() {
     }
     // The next-step tag precedes the day, and a decision's tag is the last byte.
     let progress = BatchProgress::default();
-    let mut bytes = BatchOrder::Report { key: 5, progress, next: Next::Done }.encode();
+    let mut bytes = BatchOrder::Report { key: 5, progress, next: BatchNextStep::Done }.encode();
     let index = bytes.len() - 5;
     bytes[index] = 3;
     assert!(BatchOrder::decode(&bytes).is_err());

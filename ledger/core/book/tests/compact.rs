@@ -17,7 +17,7 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::contract::Prepayment;
 use fen_book::loan::event::ChargeKind;
 use fen_book::loan::money::Money;
-use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening, Reschedule};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData, Reschedule};
 use fen_book::loan::product::{Funder, Limits, Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
@@ -291,7 +291,11 @@ fn operation(
             account_id: AccountId::new(1 + u128::from(rng.below(BORROWER_COUNT))),
             amount: Amount::new(u128::from(1 + rng.below(1_000_000))),
             terms: SpecifiedTerms { periods: Some(rng.choose(&[1, 3, 5, 12])), ..SpecifiedTerms::default() },
-            facts: Facts { decision: u128::from(rng.below(3)), score: 7, ..Facts::default() },
+            facts: OriginationData {
+                decision: u128::from(rng.below(3)),
+                score: 7,
+                ..OriginationData::default()
+            },
         };
         let action = LoanAction::Disburse(Box::new(opening));
         return LoanOrder { id, loan_id: u128::from(loans) + 1, effective_on, act: action };
@@ -345,13 +349,13 @@ fn run_scenario(seed: u64) -> (usize, usize) {
     let mut fixtures = vec![Fixture::new(0), Fixture::new(1 + u32::try_from(rng.below(3)).unwrap())];
     let behaviour = if seed.is_multiple_of(2) { Behaviour::NEWEST } else { Behaviour::FIRST };
     for fixture in &mut fixtures {
-        fixture.book.set_behaviour(behaviour);
+        fixture.book.set_behaviour_version(behaviour);
     }
     let products: Vec<Product> = (100..100 + PRODUCT_COUNT)
         .map(|id| {
             loop {
                 let product = product(u128::from(id), &mut rng);
-                if product.first_contradiction().is_none() {
+                if product.first_validation_error().is_none() {
                     return product;
                 }
             }

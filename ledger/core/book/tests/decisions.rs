@@ -10,7 +10,7 @@ use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::decision::{
     CreditDecision, DecisionCause, DecisionOutcome, Sandbox, Score, ScoreScale, SharedRecord,
 };
-use fen_book::loan::order::{Facts, LoanAction, LoanOrder};
+use fen_book::loan::order::{LoanAction, LoanOrder, OriginationData};
 use fen_book::loan::product::Product;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Command, LedgerCode, Prefetch, Reply, Timestamp};
@@ -178,7 +178,7 @@ fn shared_data_requires_customer_opt_in() {
         [(Behaviour::THIRD, Status::Created), (Behaviour::FOURTH, Status::CustomerSharesNoFacts)]
     {
         let mut fixture = LoanFixture::new(&microloan());
-        fixture.book.set_behaviour(version);
+        fixture.book.set_behaviour_version(version);
         assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Created, "the customer has no record");
         apply_agreement(&mut fixture, ANNA, AgreementAction::SetCustomer(Box::new(record(false))));
         assert_eq!(decide(&mut fixture, &decision_with(2)), rejected);
@@ -239,7 +239,8 @@ fn model_performance_is_reported_and_survives_restart() {
     }
     for (id, amount) in [(1, 500_000), (2, 700_000)] {
         let mut draw = opening(amount);
-        draw.facts = Facts { decision: id, is_first_time_borrower: id == 2, ..Facts::default() };
+        draw.facts =
+            OriginationData { decision: id, is_first_time_borrower: id == 2, ..OriginationData::default() };
         let operation = LoanOrder {
             id: 900 + id,
             loan_id: 800 + id,

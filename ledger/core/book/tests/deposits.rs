@@ -16,8 +16,8 @@ use fen_book::{
     Timestamp, Transfer, TransferId,
 };
 use fen_deposits::{
-    AnnualRate, BalanceRule, Booked, Compounding, Counting, Deposit, DepositTerms, Early, EarlyWay, Movement,
-    Posting, PostingEvery, RateChange, Term, Tier, Withholding, interest,
+    AnnualRate, BalanceRule, Booked, Compounding, Deposit, DepositDayCount, DepositTerms, EarlyWay,
+    EarlyWithdrawalTerms, Movement, Posting, PostingEvery, RateChange, Term, Tier, Withholding, interest,
 };
 use fen_terms::{Day, DayCount, Money, Percent, RoundingMode};
 use proptest::prelude::*;
@@ -57,7 +57,7 @@ impl Bank {
     /// Creates a bank with the given behaviour version.
     fn with_behaviour(version: Behaviour) -> Self {
         let mut book = Book::new();
-        book.set_behaviour(version);
+        book.set_behaviour_version(version);
         let mut bank = Self {
             book,
             transfers: 0,
@@ -425,7 +425,7 @@ fn half_month_interest_uses_the_lowest_balance() {
     let half_months = |booked| DepositTerms {
         tiers: DepositTerms::simple(AnnualRate::parse("24").unwrap()).tiers,
         balance: BalanceRule::HalfMonths,
-        day_count: Counting::Days(DayCount::Thirty360),
+        day_count: DepositDayCount::Days(DayCount::Thirty360),
         posting: Posting { every: PostingEvery::Month, last_day: None, booked: Some(booked) },
         ..terms(PostingEvery::Month, Compounding::WhenPosted)
     };

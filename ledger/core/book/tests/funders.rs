@@ -21,7 +21,7 @@ const FUNDER: Role = Role::Funder0;
 fn fixture_with_funders(behaviour: Behaviour) -> LoanFixture {
     let funders = vec![Funder { id: 1, share: percent("50") }];
     let mut fixture = LoanFixture::new(&Product { funders, ..microloan() });
-    fixture.book.set_behaviour(behaviour);
+    fixture.book.set_behaviour_version(behaviour);
     assert_eq!(fixture.lend("2018-09-11", 1_000_000), LoanStatus::Created);
     fixture
 }
@@ -134,7 +134,7 @@ fn existing_loans_use_new_sharing_rule_from_next_day() {
     );
     let funder = control_account(MICROLOAN, FUNDER);
     assert_eq!(pay(&mut fixture, (CASH, funder), 1), CreateTransferStatus::CreditAccountIsAControlAccount);
-    fixture.book.set_behaviour(Behaviour::FIFTH);
+    fixture.book.set_behaviour_version(Behaviour::FIFTH);
     assert_eq!(fixture.book.loans().audit(fixture.book.accounts()), Vec::<String>::new());
     fixture.day_end("2018-10-11");
     assert_eq!(fixture.control_balance(Role::InterestReceivable), 7_500);

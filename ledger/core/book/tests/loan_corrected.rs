@@ -23,7 +23,7 @@ use world::{ANNA, LoanFixture, date, microloan, opening, percent};
 
 fn world(product: &Product, behaviour: Behaviour) -> LoanFixture {
     let mut world = LoanFixture::new(product);
-    world.book.set_behaviour(behaviour);
+    world.book.set_behaviour_version(behaviour);
     world
 }
 

@@ -21,7 +21,7 @@ fn bullet_loan_product(interest_on: InterestOn) -> Product {
 fn payoffs(product: &Product, operations: &[LoanAction], through: &str) -> [i128; 2] {
     [Behaviour::FIFTH, Behaviour::FOURTH].map(|behaviour| {
         let mut world = LoanFixture::new(product);
-        world.book.set_behaviour(behaviour);
+        world.book.set_behaviour_version(behaviour);
         assert_eq!(world.lend("2026-01-01", 1_000_000), LoanStatus::Created);
         world.day_end("2026-01-10");
         for operation in operations {

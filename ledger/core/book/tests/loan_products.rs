@@ -118,8 +118,8 @@ fn fixed_rate_must_be_within_the_band_on_the_same_basis() {
     };
     let with_max =
         |max: &str| Product { terms: terms.clone(), ..product_with_band("4", max, Some(RateBasis::Annual)) };
-    assert_eq!(with_max("18").first_contradiction(), None, "360 days at 0.05 %");
-    assert_eq!(with_max("17.99").first_contradiction(), Some(ProductStatus::RateOutsideBand));
+    assert_eq!(with_max("18").first_validation_error(), None, "360 days at 0.05 %");
+    assert_eq!(with_max("17.99").first_validation_error(), Some(ProductStatus::RateOutsideBand));
 }
 
 fn encode_put_product(product: &Product) -> Vec<u8> {

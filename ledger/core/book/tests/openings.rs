@@ -58,7 +58,7 @@ fn book_with_anna() -> Book {
 
 fn book_with_anna_at_version(version: Behaviour) -> Book {
     let mut book = Book::new();
-    book.set_behaviour(version);
+    book.set_behaviour_version(version);
     apply(&mut book, &Command::CreateAccounts(&[account(1, AccountFlags::NONE)]));
     let opening = anna_opening();
     let created = OpeningStatus { account: CreateAccountStatus::Created, transfer: None };

@@ -9,7 +9,9 @@ use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
 use fen_book::purpose::rule::SpendingRule;
-use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+use fen_book::receivables::order::{
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+};
 use fen_book::reversal::reversal_id;
 use fen_book::snapshot::Restore;
 use fen_book::transfer::EXCHANGE_CODE;
@@ -43,7 +45,7 @@ struct TestBank {
 impl TestBank {
     fn new() -> Self {
         let mut book = Book::new();
-        book.set_behaviour(Behaviour::NEWEST);
+        book.set_behaviour_version(Behaviour::NEWEST);
         let mut bank = Self { book, last_id: 1_000 };
         let account =
             |id, ledger, flags| Account { id, ledger, code: Code::new(1), flags, ..Account::default() };
@@ -149,7 +151,7 @@ impl TestBank {
     }
 
     fn confirm(&mut self, debtor: AccountId, supplier: AccountId, id: u128, amount: u128) -> &'static str {
-        let (amount, due_on, late) = (Amount::new(amount), day("2026-02-10"), LateTerms::default());
+        let (amount, due_on, late) = (Amount::new(amount), day("2026-02-10"), LatePaymentTerms::default());
         self.apply_receivable_action(
             debtor,
             id,
@@ -319,7 +321,7 @@ fn blocked_customer_cannot_assign_claims() {
         assert_eq!(bank.confirm(SHOP, ANNA, 50, 1_000), "created");
         let assignment = |bank: &mut TestBank, from, to| {
             let (id, amount) = (bank.next_id(), Amount::new(100));
-            Passing { id, from, to, amount, with_recourse: false, is_elsewhere: false }
+            ReceivableAssignment { id, from, to, amount, with_recourse: false, is_elsewhere: false }
         };
         let sold = assignment(&mut bank, ANNA, BANK);
         let price = Amount::new(90);
@@ -345,7 +347,7 @@ fn blocked_customer_cannot_assign_claims() {
         );
         // The bank reverses the sale of the part that she bought from it.
         let id = reversal_id(TransferId::new(bought.id)).get();
-        let reversal = Passing { id, from: ANNA, to: BANK, ..bought };
+        let reversal = ReceivableAssignment { id, from: ANNA, to: BANK, ..bought };
         assert_eq!(
             bank.apply_receivable_action(SHOP, 50, ReceivableAction::Sell { passing: reversal, price }),
             "created"
@@ -431,7 +433,8 @@ fn atomic_operation_is_reversed_only_as_a_whole() {
 
     assert_eq!(bank.confirm(SHOP, ANNA, 50, 1_000), "created");
     let (id, amount, price) = (bank.next_id(), Amount::new(1_000), Amount::new(900));
-    let assignment = Passing { id, from: ANNA, to: BANK, amount, with_recourse: false, is_elsewhere: false };
+    let assignment =
+        ReceivableAssignment { id, from: ANNA, to: BANK, amount, with_recourse: false, is_elsewhere: false };
     assert_eq!(
         bank.apply_receivable_action(SHOP, 50, ReceivableAction::Sell { passing: assignment, price }),
         "created"
@@ -442,7 +445,7 @@ fn atomic_operation_is_reversed_only_as_a_whole() {
         bank.send(&[Transfer { id, user_data_128: assignment.id, ..payment_leg }]),
         ["takes_back_a_part"]
     );
-    let assignment = Passing { id: id.get(), from: BANK, to: ANNA, ..assignment };
+    let assignment = ReceivableAssignment { id: id.get(), from: BANK, to: ANNA, ..assignment };
     assert_eq!(
         bank.apply_receivable_action(SHOP, 50, ReceivableAction::Sell { passing: assignment, price }),
         "created"

@@ -38,7 +38,7 @@ impl Bank {
 
     fn of(version: Behaviour) -> Self {
         let mut book = Book::new();
-        book.set_behaviour(version);
+        book.set_behaviour_version(version);
         let mut bank = Self { book, transfers: 0 };
         let account =
             |id, code, flags| Account { id, ledger: LedgerCode::new(156), code, flags, ..Account::default() };
@@ -379,7 +379,7 @@ fn customer_limits_apply_to_all_accounts() {
     }
     assert_eq!(set(&mut bank, closed.clone()), Status::Created);
     assert_eq!(bank.pay(BANK, FUND, 1), Paid::CustomerIsClosed);
-    let (_, customer) = bank.book.agreed_on(second).unwrap();
+    let (_, customer) = bank.book.restrictions_and_customer(second).unwrap();
     assert_eq!(customer.unwrap().spent_on(day("2026-03-04")).1, 20_000 + 150_000);
 }
 

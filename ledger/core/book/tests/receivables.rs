@@ -4,7 +4,9 @@
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+use fen_book::receivables::order::{
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+};
 use fen_book::receivables::status::ReceivableStatus as Status;
 use fen_book::snapshot::{Restore, Table};
 use fen_book::{
@@ -30,7 +32,7 @@ struct Bank {
     book: Book,
     last_id: u128,
     /// The late payment terms for the claims confirmed next.
-    late: LateTerms,
+    late: LatePaymentTerms,
     /// The pages of the last checkpoint.
     pages: BTreeMap<(Table, u32), Vec<u8>>,
 }
@@ -39,8 +41,8 @@ impl Bank {
     /// Creates a bank on 1 April 2026 in which each firm has 1,000.00.
     fn new() -> Self {
         let mut book = Book::new();
-        book.set_behaviour(Behaviour::NEWEST);
-        let mut bank = Self { book, last_id: 0, late: LateTerms::default(), pages: BTreeMap::new() };
+        book.set_behaviour_version(Behaviour::NEWEST);
+        let mut bank = Self { book, last_id: 0, late: LatePaymentTerms::default(), pages: BTreeMap::new() };
         let account =
             |id, flags| Account { id, ledger: LEDGER, code: Code::new(1), flags, ..Account::default() };
         let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
@@ -117,10 +119,10 @@ impl Bank {
         assert_eq!(self.submit(BUYER, claim, action), AgreementStatus::Receivable(Status::Created));
     }
 
-    fn assignment(&mut self, from: AccountId, to: AccountId, amount: u128) -> Passing {
+    fn assignment(&mut self, from: AccountId, to: AccountId, amount: u128) -> ReceivableAssignment {
         self.last_id += 1;
         let (id, amount) = (self.last_id, Amount::new(amount));
-        Passing { id, from, to, amount, with_recourse: false, is_elsewhere: false }
+        ReceivableAssignment { id, from, to, amount, with_recourse: false, is_elsewhere: false }
     }
 
     fn balance(&self, id: AccountId) -> u128 {
@@ -140,7 +142,7 @@ impl Bank {
     /// Restores the book from a new checkpoint, which reuses the unchanged pages of the previous one.
     fn restored(mut self) -> Self {
         let frozen = self.book.freeze();
-        self.pages.retain(|(table, _), _| !Table::OF_OPEN_CHUNK.contains(table));
+        self.pages.retain(|(table, _), _| !Table::REWRITTEN_BY_EVERY_CHECKPOINT.contains(table));
         let mut pages = frozen.pages;
         while self.book.has_frozen() {
             pages.extend(self.book.take_frozen(3));
@@ -210,7 +212,9 @@ proptest! {
         for (number, (claim, from, to, amount, price)) in actions.into_iter().enumerate() {
             let claim = u128::try_from(claim).unwrap() % count + 1;
             let (from, to) = (FIRMS[from], FIRMS[to]);
-            let assignment = Passing { with_recourse: number % 3 == 0, ..bank.assignment(from, to, amount) };
+            let assignment = ReceivableAssignment {
+                with_recourse: number % 3 == 0, ..bank.assignment(from, to, amount)
+            };
             // A price of zero means a plain assignment. Otherwise the price is a quarter, a half or three
             // quarters of the amount.
             let price = amount * price / 4;
@@ -266,7 +270,7 @@ fn paid_part_is_assigned_even_if_a_rejection_was_reported_first() {
     let mut bank = Bank::new();
     let remote = AccountId::new(99);
     bank.confirm(1, 50_000, day("2026-04-30"));
-    let sold = Passing { is_elsewhere: true, ..bank.assignment(FIRMS[0], remote, 20_000) };
+    let sold = ReceivableAssignment { is_elsewhere: true, ..bank.assignment(FIRMS[0], remote, 20_000) };
     let action = ReceivableAction::Sell { passing: sold, price: Amount::new(19_000) };
     assert_eq!(bank.submit(BUYER, 1, action).name(), "created");
     let settle = |is_paid| ReceivableAction::Settle { id: sold.id, is_paid };
@@ -286,7 +290,7 @@ fn cross_shard_sale_reserves_the_part_until_paid() {
     let sell = |assignment| ReceivableAction::Sell { passing: assignment, price: Amount::new(19_000) };
     let unknown = bank.assignment(FIRMS[0], remote, 20_000);
     assert_eq!(bank.submit(BUYER, 1, sell(unknown)).name(), "holder_account_not_found");
-    let first = Passing { is_elsewhere: true, ..bank.assignment(FIRMS[0], remote, 20_000) };
+    let first = ReceivableAssignment { is_elsewhere: true, ..bank.assignment(FIRMS[0], remote, 20_000) };
     assert_eq!(bank.submit(BUYER, 1, sell(first)).name(), "created");
     assert_eq!(
         bank.holdings(1),
@@ -306,7 +310,7 @@ fn cross_shard_sale_reserves_the_part_until_paid() {
     assert_eq!(bank.submit(AccountId::ZERO, 1, settle(first.id, false)).name(), "created");
     assert_eq!(bank.submit(AccountId::ZERO, 1, settle(first.id, false)).name(), "exists");
     assert_eq!(bank.submit(BUYER, 1, sell(first)).name(), "id_already_failed");
-    let second = Passing { is_elsewhere: true, ..bank.assignment(FIRMS[0], remote, 20_000) };
+    let second = ReceivableAssignment { is_elsewhere: true, ..bank.assignment(FIRMS[0], remote, 20_000) };
     assert_eq!(bank.submit(BUYER, 1, sell(second)).name(), "created");
     assert_eq!(bank.submit(AccountId::ZERO, 1, settle(second.id, true)).name(), "created");
     assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[0], 30_000), (remote, 20_000)]));
@@ -331,7 +335,8 @@ fn recourse_follows_the_assignment_chain() {
     let mut bank = Bank::new();
     bank.confirm(1, 9_000, day("2026-04-30"));
     for (from, to) in [(0, 1), (1, 2)] {
-        let assignment = Passing { with_recourse: true, ..bank.assignment(FIRMS[from], FIRMS[to], 9_000) };
+        let assignment =
+            ReceivableAssignment { with_recourse: true, ..bank.assignment(FIRMS[from], FIRMS[to], 9_000) };
         assert_eq!(bank.submit(BUYER, 1, ReceivableAction::Pass(assignment)).name(), "created");
     }
     assert_eq!(bank.book.receivable(1).unwrap().holdings[0].recourse_to, [FIRMS[1], FIRMS[0]]);
@@ -361,7 +366,7 @@ fn status_numbers_round_trip() {
 fn late_payment_incurs_agreed_penalty_interest() {
     let mut bank = Bank::new();
     // 18 % a year: 5 fen a day on 100.00.
-    bank.late = LateTerms { penalty_rate: 180_000, product_id: 0 };
+    bank.late = LatePaymentTerms { penalty_rate: 180_000, product_id: 0 };
     bank.confirm(1, 10_000, day("2026-04-30"));
     let part = bank.assignment(FIRMS[0], FIRMS[1], 3_333);
     assert_eq!(bank.submit(BUYER, 1, ReceivableAction::Pass(part)).name(), "created");
@@ -386,7 +391,7 @@ fn late_payment_incurs_agreed_penalty_interest() {
     bank.pay_in(BUYER, 10_000);
     bank.close_through(day("2026-05-20"));
     assert_eq!((bank.book.receivable(1).unwrap().outstanding.get(), bank.balance(BUYER)), (0, 5_953));
-    let different_terms = LateTerms { penalty_rate: 170_000, product_id: 0 };
+    let different_terms = LatePaymentTerms { penalty_rate: 170_000, product_id: 0 };
     let (amount, due_on) = (Amount::new(10_000), day("2026-04-30"));
     let action = ReceivableAction::Confirm {
         supplier: FIRMS[0],
@@ -396,7 +401,7 @@ fn late_payment_incurs_agreed_penalty_interest() {
         late: different_terms,
     };
     assert_eq!(bank.submit(BUYER, 1, action.clone()).name(), "exists_with_different_late_terms");
-    let unknown = LateTerms { penalty_rate: 0, product_id: 9 };
+    let unknown = LatePaymentTerms { penalty_rate: 0, product_id: 9 };
     let action = ReceivableAction::Confirm {
         supplier: FIRMS[0],
         amount,

@@ -5,7 +5,7 @@ use crate::against_model::Rng;
 use crate::world::{CASH, CNY, LoanFixture, MICROLOAN, date, microloan, percent};
 use fen_book::home::{SLOTS, Slots};
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::{
     Account, AccountId, AccountSlot, Amount, Book, Code, Command, Prefetch, Side, Timestamp, Transfer,
@@ -49,7 +49,7 @@ fn bank(customers: u128, borrowers: u128) -> Book {
                 ..Transfer::default()
             });
             if number < borrowers {
-                let (terms, facts) = (terms.clone(), Facts::default());
+                let (terms, facts) = (terms.clone(), OriginationData::default());
                 let opening = Opening { product_id: MICROLOAN, account_id, amount: amount(), terms, facts };
                 let (id, act) = (customers + number, LoanAction::Disburse(Box::new(opening)));
                 loans.push(LoanOrder { id, loan_id: number, effective_on: date("2026-01-05"), act });

@@ -11,7 +11,7 @@
 //! **Not implemented, by design.** Compounding within a period, average balances, a month's lowest balance,
 //! and introductory rates. The difference that they make is recognised at posting.
 
-use crate::count::Counting;
+use crate::count::DepositDayCount;
 use crate::exact::ExactInterest;
 use crate::rate::RATE_UNITS_PER_PERCENT;
 use crate::terms::{Booked, ChargedOverdraft, DepositTerms, MinimumBy, Tier, TierRule};
@@ -21,13 +21,13 @@ use smallvec::{SmallVec, smallvec};
 
 /// The total balances of any number of accounts, by the tier whose rate applies.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Shares {
+pub struct BalancesByTier {
     tiers: SmallVec<[i128; 2]>,
     /// The overdrawn total. It is never positive.
     overdrawn: i128,
 }
 
-impl Shares {
+impl BalancesByTier {
     /// Adds or subtracts other balances.
     pub fn add(&mut self, other: &Self, is_addition: bool) {
         if self.tiers.len() < other.tiers.len() {
@@ -78,14 +78,14 @@ impl Accruing<'_> {
     }
 
     /// Splits an end-of-day balance into its interest-bearing parts by tier.
-    pub fn shares(&self, balance: i128, day: Day) -> Shares {
+    pub fn shares(&self, balance: i128, day: Day) -> BalancesByTier {
         let signed = |money: fen_terms::Money| i128::try_from(money.get()).unwrap_or(i128::MAX);
         if balance <= 0 {
             let free = self.terms.overdraft.map_or(i128::MAX, |overdraft| signed(overdraft.free));
             let beyond = balance.saturating_add(free).min(0);
             let charges_all = self.terms.charged_overdraft == ChargedOverdraft::AllBeyondFree;
             let overdrawn = if charges_all && beyond < 0 { balance } else { beyond };
-            return Shares { tiers: SmallVec::new(), overdrawn };
+            return BalancesByTier { tiers: SmallVec::new(), overdrawn };
         }
         let is_below_minimum = self
             .terms
@@ -95,7 +95,7 @@ impl Accruing<'_> {
         let balance = if is_below_minimum { 0 } else { balance - balance % unit };
         let rates = self.tiers_on(day);
         let Some(reached) = rates.iter().rposition(|tier| balance > signed(tier.above)) else {
-            return Shares::default();
+            return BalancesByTier::default();
         };
         let mut tiers = smallvec![0; reached.saturating_add(1)];
         match self.terms.tier_rule {
@@ -109,12 +109,12 @@ impl Accruing<'_> {
                 }
             }
         }
-        Shares { tiers, overdrawn: 0 }
+        BalancesByTier { tiers, overdrawn: 0 }
     }
 
     /// Returns the interest on these balances between two dates. The tier thresholds must not change in that
     /// range.
-    pub fn earned(&self, shares: &Shares, from: Day, to: Day) -> Accrued {
+    pub fn earned(&self, shares: &BalancesByTier, from: Day, to: Day) -> Accrued {
         let mut accrued = Accrued::default();
         if from >= to || shares.is_zero() {
             return accrued;
@@ -193,8 +193,10 @@ impl Accruing<'_> {
     /// count months.
     fn day_count_ticks_at(&self, day: Day) -> i64 {
         let count = match self.terms.effective_day_count() {
-            Counting::Months | Counting::Days(DayCount::BondBasis) => Counting::Days(DayCount::Thirty360),
-            other @ Counting::Days(_) => other,
+            DepositDayCount::Months | DepositDayCount::Days(DayCount::BondBasis) => {
+                DepositDayCount::Days(DayCount::Thirty360)
+            }
+            other @ DepositDayCount::Days(_) => other,
         };
         count.year_fraction_numerator(Day::MIN, day, day, Day::MIN)
     }
@@ -240,7 +242,7 @@ mod tests {
         };
         let calculator = Accruing { terms: &terms };
         let (from, to) = (parse_day("2026-01-01"), parse_day("2026-01-21"));
-        let (mut sum, mut one_by_one) = (Shares::default(), Accrued::default());
+        let (mut sum, mut one_by_one) = (BalancesByTier::default(), Accrued::default());
         for balance in [50_000, 1_100_000, -30_000, -5_000] {
             sum.add(&calculator.shares(balance, from), true);
             one_by_one.add(&calculator.earned_by(&[(from, balance)], from, to), true);

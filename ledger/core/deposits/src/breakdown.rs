@@ -4,12 +4,12 @@
 //! **Invariant.** A posting's lines sum to its amount except for rounding, because the code that calculates
 //! the interest also produces the lines.
 
-use crate::breakdown_line::{BreakdownLine, MILLION};
+use crate::breakdown_line::{BREAKDOWN_SCALE, BreakdownLine};
 use crate::interval::total_withholding_tax;
 use crate::rate::AnnualRate;
 use crate::settle::{EarlyWithdrawnAmount, visit_interest_periods};
 use crate::status::DepositStatus;
-use crate::terms::{Deposit, TakenBack};
+use crate::terms::{Deposit, ReversedPayment};
 use fen_terms::Day;
 use std::borrow::Cow;
 
@@ -48,7 +48,7 @@ pub fn breakdown(deposit: &Deposit, each_day: bool) -> Result<Option<Vec<Interes
 /// Same as [`interest()`](crate::interest()).
 pub fn breakdown_with_reversals(
     deposit: &Deposit,
-    reversals: &[TakenBack],
+    reversals: &[ReversedPayment],
     each_day: bool,
 ) -> Result<Vec<InterestBreakdown>, DepositStatus> {
     deposit.check()?;
@@ -98,9 +98,9 @@ fn already_paid_interest_line(opened_on: Day, part: &EarlyWithdrawnAmount) -> Br
         from: opened_on,
         to: part.on,
         days: 0,
-        amount: part.amount.saturating_mul(MILLION),
+        amount: part.amount.saturating_mul(BREAKDOWN_SCALE),
         annual_rate: AnnualRate::ZERO,
-        interest: part.posted.saturating_mul(-MILLION),
+        interest: part.posted.saturating_mul(-BREAKDOWN_SCALE),
     }
 }
 
@@ -156,7 +156,10 @@ mod tests {
                 for result in &result {
                     let sum: i128 = result.lines.iter().map(|line| line.interest).sum();
                     // Credit interest and overdraft interest are rounded separately.
-                    assert!((sum - result.interest * MILLION).abs() <= MILLION + 200, "{result:?}");
+                    assert!(
+                        (sum - result.interest * BREAKDOWN_SCALE).abs() <= BREAKDOWN_SCALE + 200,
+                        "{result:?}"
+                    );
                     assert_eq!(result.lines.iter().map(|line| line.from).min(), Some(result.from));
                     assert!(!each_day || result.lines.iter().all(|line| line.days == 1), "{result:?}");
                 }
@@ -180,7 +183,7 @@ mod tests {
                     "{} {} {} {} {}",
                     line.from,
                     line.days,
-                    line.amount / MILLION,
+                    line.amount / BREAKDOWN_SCALE,
                     line.annual_rate,
                     line.interest
                 )

@@ -6,7 +6,7 @@ use crate::rate::AnnualRate;
 use fen_terms::Day;
 
 /// The scale of amounts in a [`BreakdownLine`]: units per minor unit.
-pub const MILLION: i128 = 1_000_000;
+pub const BREAKDOWN_SCALE: i128 = 1_000_000;
 
 /// A part of a balance over a range of days with the same amount and rate.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]

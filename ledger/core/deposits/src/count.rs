@@ -12,7 +12,7 @@ const ACT_ACT_TICKS_PER_YEAR: u32 = 365 * 366;
 
 /// The convention for converting days to a fraction of a year.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Counting {
+pub enum DepositDayCount {
     /// A day count convention. With 30-day months, whole months count as 30 days and partial months are
     /// counted by day of the month, treating the 31st as the 30th: 8 October to 31 December is 82 days.
     Days(DayCount),
@@ -20,9 +20,9 @@ pub enum Counting {
     Months,
 }
 
-impl Counting {
+impl DepositDayCount {
     /// Parses `months` or the name of a day count convention.
-    pub fn from_name(name: &str) -> Option<Counting> {
+    pub fn from_name(name: &str) -> Option<DepositDayCount> {
         if name == "months" { Some(Self::Months) } else { DayCount::from_common_name(name).map(Self::Days) }
     }
 
@@ -134,7 +134,12 @@ mod tests {
 
     fn year_fraction_ticks(count: &str, from: &str, to: &str) -> i64 {
         let day = |text| Day::parse(text).unwrap();
-        Counting::from_name(count).unwrap().year_fraction_numerator(day(from), day(to), day(to), day(from))
+        DepositDayCount::from_name(count).unwrap().year_fraction_numerator(
+            day(from),
+            day(to),
+            day(to),
+            day(from),
+        )
     }
 
     #[test]
@@ -155,8 +160,8 @@ mod tests {
     fn periods_from_a_31st_are_whole_months() {
         let day = |text| Day::parse(text).unwrap();
         let (opened_on, february, may) = (day("2013-05-31"), day("2014-02-28"), day("2014-05-31"));
-        assert_eq!(Counting::Months.year_fraction_numerator(february, may, may, opened_on), 90);
-        assert_eq!(Counting::Months.year_fraction_numerator(february, may, may, february), 93);
+        assert_eq!(DepositDayCount::Months.year_fraction_numerator(february, may, may, opened_on), 90);
+        assert_eq!(DepositDayCount::Months.year_fraction_numerator(february, may, may, february), 93);
     }
 
     #[test]
@@ -174,7 +179,7 @@ mod tests {
         let day = |text| Day::parse(text).unwrap();
         let (from, middle, end) = (day("2025-01-31"), day("2025-02-20"), day("2025-04-05"));
         for name in ["act/365", "act/act", "30/360", "30/365", "30a/360", "30e/360", "months"] {
-            let count = Counting::from_name(name).unwrap();
+            let count = DepositDayCount::from_name(name).unwrap();
             let parts = count.year_fraction_numerator(from, middle, end, from)
                 + count.year_fraction_numerator(middle, end, end, from);
             assert_eq!(parts, count.year_fraction_numerator(from, end, end, from), "{name}");

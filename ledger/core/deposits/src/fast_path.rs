@@ -4,7 +4,7 @@
 //! **Invariant.** The result equals that of the general calculation, which is tested here. Returns `None` if
 //! the terms or amounts need the general calculation.
 
-use crate::count::Counting;
+use crate::count::DepositDayCount;
 use crate::rate::{RATE_UNITS_PER_PERCENT, RoundingUnit};
 use crate::terms::{BalanceRule, ChangeRule, Compounding, DepositTerms, RoundedEach, Tier};
 use fen_terms::{Day, DayCount, Money};
@@ -30,7 +30,7 @@ pub(crate) fn interest_between(
     balances: &[(Day, i128)],
 ) -> Option<i128> {
     if !is_single_rate_daily_interest(terms)
-        || !matches!(terms.day_count, Counting::Days(DayCount::Actual365 | DayCount::Actual360))
+        || !matches!(terms.day_count, DepositDayCount::Days(DayCount::Actual365 | DayCount::Actual360))
     {
         return None;
     }
@@ -78,8 +78,10 @@ mod tests {
                 |number: u64| AnnualRate::parse(&format!("{}.{:02}", number / 100, number % 100)).unwrap();
             let count = if random(2) == 0 { DayCount::Actual365 } else { DayCount::Actual360 };
             let mode = [RoundingMode::HalfUp, RoundingMode::HalfEven, RoundingMode::Down, RoundingMode::Up];
-            let mut terms =
-                DepositTerms { day_count: Counting::Days(count), ..DepositTerms::simple(rate(random(900))) };
+            let mut terms = DepositTerms {
+                day_count: DepositDayCount::Days(count),
+                ..DepositTerms::simple(rate(random(900)))
+            };
             terms.rounding.mode = mode[usize::try_from(random(4)).unwrap()];
             // Sometimes pick the end of the period.
             let on = day(i32::try_from(if random(8) == 0 { 90 } else { random(200) }).unwrap());

@@ -1,7 +1,7 @@
 //! A deposit's end-of-day balances, excluding interest, and the part of them that qualifies for interest.
 
 use crate::grid::first_of_month;
-use crate::terms::{BalanceRule, Movement, TakenBack};
+use crate::terms::{BalanceRule, Movement, ReversedPayment};
 use fen_terms::Day;
 use num_bigint::BigInt;
 
@@ -13,7 +13,7 @@ pub(crate) struct BalanceTimeline {
     /// The net movement for each step's value date. Empty if no withdrawal can come from paid interest.
     net_movements: Vec<i128>,
     /// Reversed payments.
-    reversals: Vec<TakenBack>,
+    reversals: Vec<ReversedPayment>,
     /// The balance rule for half months.
     half_month: HalfMonthBalance,
 }
@@ -131,7 +131,7 @@ impl BalanceTimeline {
     }
 
     /// Builds the balances from movements whose withdrawals may come from previously paid interest.
-    pub(crate) fn with_withdrawals(movements: &[Movement], reversals: &[TakenBack]) -> BalanceTimeline {
+    pub(crate) fn with_withdrawals(movements: &[Movement], reversals: &[ReversedPayment]) -> BalanceTimeline {
         // The day from which a reversed payment is disregarded always gets a step, regardless of other
         // movements.
         let ends =

@@ -5,7 +5,7 @@ use crate::flow::BalanceTimeline;
 use crate::posting::{Posting, PostingKind};
 use crate::settle::{DepositPostings, WithdrawalSource, calculate_postings, early_withdrawal_movement};
 use crate::status::DepositStatus;
-use crate::terms::{Backdated, Compounding, Deposit, Movement, TakenBack};
+use crate::terms::{Backdated, Compounding, Deposit, Movement, ReversedPayment};
 use fen_terms::Day;
 use fen_terms::day_count::whole_months;
 use std::borrow::Cow;
@@ -38,7 +38,7 @@ pub fn interest(deposit: &Deposit) -> Result<Interest, DepositStatus> {
 /// Same as [`interest()`].
 pub fn interest_with_reversals(
     deposit: &Deposit,
-    reversals: &[TakenBack],
+    reversals: &[ReversedPayment],
 ) -> Result<Interest, DepositStatus> {
     deposit.check()?;
     let terms = deposit.terms.since_opening(deposit.opened_on);
@@ -79,7 +79,7 @@ pub fn interest_on_principal(deposit: &Deposit) -> Result<Vec<Posting>, DepositS
 /// Same as [`interest_on_principal()`].
 pub fn interest_on_balance(
     deposit: &Deposit,
-    reversals: &[TakenBack],
+    reversals: &[ReversedPayment],
 ) -> Result<Vec<Posting>, DepositStatus> {
     ledger_postings(deposit, WithdrawalSource::InterestFirst(reversals))
 }
@@ -105,7 +105,7 @@ fn total_of_kind(lines: &[Posting], kind: PostingKind) -> i128 {
 ///
 /// # Errors
 /// Same as [`interest()`].
-pub fn interest_on_principal_before_fifth(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
+pub fn interest_on_principal_before_version_5(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
     deposit.check()?;
     Ok(calculate_postings(deposit, &deposit.movements, WithdrawalSource::PrincipalOnly)?.lines)
 }

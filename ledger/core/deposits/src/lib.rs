@@ -44,13 +44,13 @@ mod settle;
 mod status;
 mod terms;
 
-pub use accruing::{Accrued, Accruing, Shares};
+pub use accruing::{Accrued, Accruing, BalancesByTier};
 pub use annual::AnnualYield;
 pub use breakdown::{InterestBreakdown, breakdown, breakdown_with_reversals};
-pub use breakdown_line::{BreakdownLine, MILLION};
-pub use count::Counting;
+pub use breakdown_line::{BREAKDOWN_SCALE, BreakdownLine};
+pub use count::DepositDayCount;
 pub use interest::{
-    Interest, interest, interest_on_balance, interest_on_principal, interest_on_principal_before_fifth,
+    Interest, interest, interest_on_balance, interest_on_principal, interest_on_principal_before_version_5,
     interest_with_reversals,
 };
 pub use posting::{Posting as InterestPosting, PostingKind};
@@ -59,15 +59,18 @@ pub use running::{EarnedInPeriod, PeriodEnd, PeriodInterest, RunningDeposit};
 pub use status::{CHANGES_MAX, COMPOUNDINGS_MAX, CORRECTIONS_MAX, DepositStatus, MOVEMENTS_MAX};
 pub use terms::{
     AfterMaturity, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, Deposit,
-    DepositTerms, Early, EarlyWay, HeldRate, InterestRounding, IntroductoryRates, MaturedOn, Minimum,
-    MinimumBy, Movement, Overdraft, Posting, PostingEvery, RateChange, RoundedEach, TakenBack, Term, Tier,
-    TierRule, Withholding,
+    DepositTerms, EarlyWay, EarlyWithdrawalTerms, HeldRate, InterestRounding, IntroductoryRates, MaturedOn,
+    MinimumBalance, MinimumBy, Movement, Overdraft, Posting, PostingEvery, RateChange, ReversedPayment,
+    RoundedEach, Term, Tier, TierRule, Withholding,
 };
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    BreakdownLine as ReckonedLine, InterestBreakdown as Reckoning, PostingKind as What,
-    breakdown as reckoning, breakdown_with_reversals as reckoning_with_taken_back,
+    BREAKDOWN_SCALE as MILLION, BalancesByTier as Shares, BreakdownLine as ReckonedLine,
+    DepositDayCount as Counting, EarlyWithdrawalTerms as Early, InterestBreakdown as Reckoning,
+    MinimumBalance as Minimum, PostingKind as What, ReversedPayment as TakenBack, breakdown as reckoning,
+    breakdown_with_reversals as reckoning_with_taken_back,
+    interest_on_principal_before_version_5 as interest_on_principal_before_fifth,
     interest_with_reversals as interest_with_taken_back,
 };

@@ -137,7 +137,8 @@ impl RoundingUnit {
     pub(crate) fn round(self, mode: RoundingMode, numerator: &BigInt, denominator: &BigUint) -> Option<i128> {
         let parts = numerator.magnitude() * self.divisor;
         let rounded =
-            i128::try_from(mode.divide_any(&parts, denominator, Money::new(self.minor))?.get()).ok()?;
+            i128::try_from(mode.divide_big_integers(&parts, denominator, Money::new(self.minor))?.get())
+                .ok()?;
         Some(if numerator.sign() == Sign::Minus { -rounded } else { rounded })
     }
 

@@ -2,11 +2,11 @@
 
 #![allow(missing_docs, reason = "each is an alias of the item that it names")]
 
-use crate::{Accruing, DepositStatus, DepositTerms, EarnedInPeriod, RunningDeposit, Shares};
+use crate::{Accruing, BalancesByTier, DepositStatus, DepositTerms, EarnedInPeriod, RunningDeposit};
 use fen_terms::Day;
 
 #[doc(hidden)]
-impl Shares {
+impl BalancesByTier {
     pub fn is_nothing(&self) -> bool {
         self.is_zero()
     }

@@ -1,15 +1,15 @@
 //! Calculates a deposit's postings when it is held to maturity, withdrawn early, or left after maturity.
 
 use crate::accrual::{EarnedPeriodInterest, RoundingPeriod, simple_interest};
-use crate::count::Counting;
+use crate::count::DepositDayCount;
 use crate::flow::{BalanceTimeline, NonEarningInterest};
 use crate::interval::{DepositInterval, IntervalResult, PostedInterestAndTax, total_withholding_tax};
 use crate::posting::{Posting, PostingKind};
 use crate::rate::AnnualRate;
 use crate::status::DepositStatus;
 use crate::terms::{
-    AfterMaturity, BalanceRule, Compounding, Deposit, DepositTerms, Early, EarlyWay, MaturedOn, Movement,
-    PostingEvery, TakenBack, Tier,
+    AfterMaturity, BalanceRule, Compounding, Deposit, DepositTerms, EarlyWay, EarlyWithdrawalTerms,
+    MaturedOn, Movement, PostingEvery, ReversedPayment, Tier,
 };
 use fen_terms::day_count::whole_months;
 use fen_terms::{Day, DayCount, Money};
@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 pub(crate) enum WithdrawalSource<'a> {
     /// Paid non-earning interest first, then the principal. For savings, reversed payments are taken from
     /// neither.
-    InterestFirst(&'a [TakenBack]),
+    InterestFirst(&'a [ReversedPayment]),
     /// The principal. The ledger has already separated out the interest.
     Principal,
     /// The principal, and larger withdrawals are rejected. Used before behaviour version 5.
@@ -394,8 +394,8 @@ impl<'a> TermDepositCalculation<'a> {
 /// days.
 fn terms_after_maturity(terms: &DepositTerms, after: AfterMaturity) -> DepositTerms {
     let day_count = match terms.day_count {
-        Counting::Months => Counting::Days(DayCount::Actual360),
-        other @ Counting::Days(_) => other,
+        DepositDayCount::Months => DepositDayCount::Days(DayCount::Actual360),
+        other @ DepositDayCount::Days(_) => other,
     };
     DepositTerms {
         day_count,
@@ -420,7 +420,7 @@ pub(crate) type PeriodVisitor<'a> = &'a mut dyn FnMut(
 /// periods under the early withdrawal terms.
 pub(crate) fn visit_interest_periods(
     deposit: &Deposit,
-    reversals: &[TakenBack],
+    reversals: &[ReversedPayment],
     visit: PeriodVisitor<'_>,
 ) -> Result<(), DepositStatus> {
     let (opened_on, ends_on) = (deposit.opened_on, deposit.ends_on());
@@ -482,7 +482,11 @@ fn settle_early_withdrawal(
 }
 
 /// Returns the terms that apply to the time that an early withdrawal was held.
-fn early_withdrawal_terms(terms: &DepositTerms, early: Early, (opened_on, on): (Day, Day)) -> DepositTerms {
+fn early_withdrawal_terms(
+    terms: &DepositTerms,
+    early: EarlyWithdrawalTerms,
+    (opened_on, on): (Day, Day),
+) -> DepositTerms {
     let mut terms = terms.clone();
     let annual_rate = match early.way {
         EarlyWay::LostDays => return terms,
@@ -505,7 +509,12 @@ fn early_withdrawal_terms(terms: &DepositTerms, early: Early, (opened_on, on): (
 }
 
 /// Returns the penalty on an early withdrawal: simple interest for the forfeited days.
-fn forfeited_interest(deposit: &Deposit, early: Early, on: Day, amount: i128) -> Result<i128, DepositStatus> {
+fn forfeited_interest(
+    deposit: &Deposit,
+    early: EarlyWithdrawalTerms,
+    on: Day,
+    amount: i128,
+) -> Result<i128, DepositStatus> {
     if early.way != EarlyWay::LostDays {
         return Ok(0);
     }

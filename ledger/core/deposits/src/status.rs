@@ -130,7 +130,7 @@ impl Deposit {
     }
 }
 
-impl crate::terms::Early {
+impl crate::terms::EarlyWithdrawalTerms {
     fn is_complete(&self) -> bool {
         match self.way {
             EarlyWay::OtherRate => self.annual_rate.is_some(),

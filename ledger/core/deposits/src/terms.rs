@@ -1,6 +1,6 @@
 //! The terms of a deposit: the options that differ between banks, expressed as data.
 
-use crate::count::Counting;
+use crate::count::DepositDayCount;
 use crate::rate::{AnnualRate, RoundingUnit};
 use fen_terms::{Day, DayCount, Money, Percent, RoundingMode, named};
 use std::borrow::Cow;
@@ -176,7 +176,7 @@ pub struct RateChange {
 
 /// The minimum balance for earning interest.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Minimum {
+pub struct MinimumBalance {
     /// The required balance.
     pub amount: Money,
     /// Whether the end-of-day or the average balance is checked.
@@ -255,7 +255,7 @@ pub enum Term {
 
 /// The terms for withdrawing a term deposit before maturity.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Early {
+pub struct EarlyWithdrawalTerms {
     /// The calculation method.
     pub way: EarlyWay,
     /// The rate for the time held. Defaults to the agreed rate.
@@ -291,9 +291,9 @@ pub struct DepositTerms {
     /// How the interest-earning balance is determined.
     pub balance: BalanceRule,
     /// The minimum balance for earning interest.
-    pub minimum: Option<Minimum>,
+    pub minimum: Option<MinimumBalance>,
     /// The day count convention.
-    pub day_count: Counting,
+    pub day_count: DepositDayCount,
     /// How often interest is compounded.
     pub compounding: Compounding,
     /// When interest is posted.
@@ -309,7 +309,7 @@ pub struct DepositTerms {
     /// The duration, for a term deposit.
     pub term: Option<Term>,
     /// The terms for early withdrawal.
-    pub early: Option<Early>,
+    pub early: Option<EarlyWithdrawalTerms>,
     /// The interest after maturity.
     pub after_maturity: Option<AfterMaturity>,
     /// How backdated movements are handled.
@@ -337,7 +337,7 @@ impl DepositTerms {
             change_rule: ChangeRule::ByDays,
             balance: BalanceRule::EndOfDay,
             minimum: None,
-            day_count: Counting::Days(DayCount::Actual365),
+            day_count: DepositDayCount::Days(DayCount::Actual365),
             compounding: Compounding::WhenPosted,
             posting: Posting { every: PostingEvery::End, last_day: None, booked: None },
             rounding: InterestRounding {
@@ -418,9 +418,9 @@ impl BalanceRule {
 
 impl DepositTerms {
     /// Returns the effective day count. When counting by months, a half month counts as half of a month.
-    pub(crate) fn effective_day_count(&self) -> Counting {
-        if self.balance == BalanceRule::HalfMonths && self.day_count == Counting::Months {
-            Counting::Days(DayCount::Thirty360)
+    pub(crate) fn effective_day_count(&self) -> DepositDayCount {
+        if self.balance == BalanceRule::HalfMonths && self.day_count == DepositDayCount::Months {
+            DepositDayCount::Days(DayCount::Thirty360)
         } else {
             self.day_count
         }
@@ -441,7 +441,7 @@ pub struct Movement {
 /// A reversed payment, with the value dates of the payment and its reversal. From the later date, the
 /// non-compounding interest in the balance is calculated as if neither had occurred.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct TakenBack {
+pub struct ReversedPayment {
     /// The value date of the payment.
     pub paid_on: Day,
     /// The value date of the reversal.
@@ -450,7 +450,7 @@ pub struct TakenBack {
     pub amount: i128,
 }
 
-impl TakenBack {
+impl ReversedPayment {
     /// Returns the day from which the payment is treated as never made.
     pub fn since(&self) -> Day {
         self.paid_on.max(self.back_on)

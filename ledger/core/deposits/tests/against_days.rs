@@ -28,7 +28,7 @@ fn tiers() -> impl Strategy<Value = Vec<Tier>> {
     })
 }
 
-fn day_counts() -> impl Strategy<Value = Counting> {
+fn day_counts() -> impl Strategy<Value = DepositDayCount> {
     let counts = [
         DayCount::Actual365,
         DayCount::Actual360,
@@ -37,7 +37,7 @@ fn day_counts() -> impl Strategy<Value = Counting> {
         DayCount::Thirty360,
         DayCount::Thirty365,
     ];
-    prop::sample::select(counts.to_vec()).prop_map(Counting::Days)
+    prop::sample::select(counts.to_vec()).prop_map(DepositDayCount::Days)
 }
 
 fn posting() -> impl Strategy<Value = Posting> {
@@ -87,7 +87,7 @@ fn terms() -> impl Strategy<Value = DepositTerms> {
                 changes: changes.collect(),
                 change_rule: rates.3,
                 balance: balances.0,
-                minimum: balances.1.map(|(amount, by)| Minimum { amount: Money::new(amount), by }),
+                minimum: balances.1.map(|(amount, by)| MinimumBalance { amount: Money::new(amount), by }),
                 whole_units: balances.2.map(Money::new),
                 overdraft: balances
                     .3
@@ -167,7 +167,7 @@ proptest! {
     /// With a single rate and no compounding, each amount earns from its own value date to the end.
     #[test]
     fn whole_months_count_from_each_movement(mut deposit in deposit()) {
-        deposit.terms = DepositTerms { day_count: Counting::Months, ..DepositTerms::simple(rate("3.6")) };
+        deposit.terms = DepositTerms { day_count: DepositDayCount::Months, ..DepositTerms::simple(rate("3.6")) };
         for movement in &mut deposit.movements {
             movement.amount = movement.amount.abs();
         }
@@ -189,7 +189,9 @@ proptest! {
         (method, yearly) in (prop::sample::select(EarlyWay::ALL), any::<bool>()),
     ) {
         let part = first * share / 100;
-        let early = Early { way: method, annual_rate: Some(rate("0.5")), less: AnnualRate::ZERO, days: 30, part: None };
+        let early = EarlyWithdrawalTerms {
+            way: method, annual_rate: Some(rate("0.5")), less: AnnualRate::ZERO, days: 30, part: None
+        };
         let every = if yearly { PostingEvery::Quarter } else { PostingEvery::End };
         let terms = DepositTerms {
             term: Some(Term::Months(months)),
@@ -203,7 +205,7 @@ proptest! {
         let matures_on = opened_on().plus_months(i32::from(months)).unwrap();
         let withdrawn_on = opened_on().plus_days(days).unwrap();
         let calculate = |amount, through, part: Option<i128>| {
-            let early = Early { part: part.map(|part| Money::new(part.unsigned_abs())), ..early };
+            let early = EarlyWithdrawalTerms { part: part.map(|part| Money::new(part.unsigned_abs())), ..early };
             interest(&Deposit {
                 opened_on: opened_on(),
                 through,

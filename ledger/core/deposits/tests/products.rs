@@ -10,15 +10,15 @@ use common::*;
 use fen_deposits::*;
 use fen_terms::{DayCount, Money, Percent, RoundingMode};
 
-fn early_withdrawal(method: EarlyWay) -> Early {
-    Early { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None }
+fn early_withdrawal(method: EarlyWay) -> EarlyWithdrawalTerms {
+    EarlyWithdrawalTerms { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None }
 }
 
 #[test]
 fn withdrawing_interest_leaves_the_principal_unchanged() {
     let terms = DepositTerms {
         posting: every(PostingEvery::Month),
-        day_count: Counting::Days(DayCount::Thirty360),
+        day_count: DepositDayCount::Days(DayCount::Thirty360),
         compounding: Compounding::None,
         ..simple("12")
     };
@@ -39,12 +39,13 @@ fn withdrawing_interest_leaves_the_principal_unchanged() {
 
 #[test]
 fn withdrawing_term_deposit_interest_is_not_an_early_withdrawal() {
-    let other = Early { annual_rate: Some(rate("0.05")), ..early_withdrawal(EarlyWay::OtherRate) };
+    let other =
+        EarlyWithdrawalTerms { annual_rate: Some(rate("0.05")), ..early_withdrawal(EarlyWay::OtherRate) };
     let terms = DepositTerms {
         term: Some(Term::Months(12)),
         early: Some(other),
         posting: every(PostingEvery::Month),
-        day_count: Counting::Months,
+        day_count: DepositDayCount::Months,
         compounding: Compounding::None,
         ..simple("1.75")
     };
@@ -73,7 +74,7 @@ fn posted_interest_earns_nothing_in_an_incomplete_month() {
         let terms = DepositTerms {
             balance,
             posting: every(PostingEvery::Year),
-            day_count: Counting::Days(DayCount::Thirty360),
+            day_count: DepositDayCount::Days(DayCount::Thirty360),
             ..simple("12")
         };
         // A half month uses the balance of the preceding day, so the very first one earns nothing.
@@ -127,7 +128,7 @@ fn overdraft_beyond_the_interest_free_buffer_is_charged_in_full() {
 fn interest_that_covers_an_overdraft_is_consumed() {
     let terms = DepositTerms {
         compounding: Compounding::None,
-        day_count: Counting::from_name("30/360").unwrap(),
+        day_count: DepositDayCount::from_name("30/360").unwrap(),
         posting: every(PostingEvery::Month),
         ..simple("12")
     };
@@ -176,7 +177,7 @@ fn early_withdrawal_pays_the_rate_for_the_time_held() {
     let held = |months, annual_rate| HeldRate { months, annual_rate: rate(annual_rate) };
     let terms = DepositTerms {
         term: Some(Term::Months(12)),
-        day_count: Counting::Months,
+        day_count: DepositDayCount::Months,
         early: Some(early_withdrawal(EarlyWay::RateOfTimeHeld)),
         held_rates: vec![held(3, "1.2"), held(6, "2.4")],
         ..simple("3.6")
@@ -206,10 +207,11 @@ fn introductory_rate_applies_in_the_first_months() {
 
 #[test]
 fn partial_early_withdrawal_is_calculated_separately() {
-    let other = Early { annual_rate: Some(rate("1")), ..early_withdrawal(EarlyWay::OtherRate) };
+    let other =
+        EarlyWithdrawalTerms { annual_rate: Some(rate("1")), ..early_withdrawal(EarlyWay::OtherRate) };
     let terms = DepositTerms {
         term: Some(Term::Months(36)),
-        day_count: Counting::Months,
+        day_count: DepositDayCount::Months,
         early: Some(other),
         posting: every(PostingEvery::Year),
         compounding: Compounding::None,
@@ -229,7 +231,7 @@ fn partial_early_withdrawal_is_calculated_separately() {
     let lines: Vec<String> = breakdown[2]
         .lines
         .iter()
-        .map(|line| format!("{} {}", line.annual_rate, money(line.interest / MILLION)))
+        .map(|line| format!("{} {}", line.annual_rate, money(line.interest / BREAKDOWN_SCALE)))
         .collect();
     assert_eq!(lines[0], "0 -320.00");
     assert_eq!(

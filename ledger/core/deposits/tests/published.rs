@@ -103,7 +103,7 @@ fn regulation_dd_yield_earned_in_a_statement() {
     assert_eq!((money(earned.total_interest), formatted_yield(&earned)), ("5.25".into(), "6.58".into()));
     // An average quarterly balance of 2,000 earns 21.
     let quarter =
-        DepositTerms { balance: BalanceRule::Average, day_count: Counting::Months, ..simple("4.2") };
+        DepositTerms { balance: BalanceRule::Average, day_count: DepositDayCount::Months, ..simple("4.2") };
     let movements = [("2025-09-01", "1000"), ("2025-10-01", "1000"), ("2025-11-01", "1000")];
     let earned = calculate(&movements, "2025-12-01", &quarter);
     assert_eq!((money(earned.total_interest), formatted_yield(&earned)), ("21.00".into(), "4.28".into()));
@@ -120,10 +120,10 @@ fn regulation_dd_yield_earned_in_a_statement() {
 #[test]
 fn savings_book_with_months_of_thirty_days() {
     // geldmarie.at, "Zinsberechnung Sparbuch": 1,000 at 2 % from 8 October to the end of the year.
-    let terms = DepositTerms { day_count: Counting::Days(DayCount::Thirty360), ..simple("2") };
+    let terms = DepositTerms { day_count: DepositDayCount::Days(DayCount::Thirty360), ..simple("2") };
     assert_eq!(total(&[("2025-10-08", "1000")], "2025-12-31", &terms), "4.56");
     // serlo.org, "Das Bankjahr": 100 at 3 % for 4 months and 18 days.
-    let terms = DepositTerms { day_count: Counting::Days(DayCount::Thirty360), ..simple("3") };
+    let terms = DepositTerms { day_count: DepositDayCount::Days(DayCount::Thirty360), ..simple("3") };
     assert_eq!(total(&[("2025-01-01", "100")], "2025-05-19", &terms), "1.15");
 }
 
@@ -132,7 +132,7 @@ fn interest_on_the_lowest_balance_from_the_10th_of_the_month() {
     // byjus.com, a textbook passbook: January to June at 4 %.
     let terms = DepositTerms {
         balance: BalanceRule::LowestFrom10th,
-        day_count: Counting::Months,
+        day_count: DepositDayCount::Months,
         posting: every(PostingEvery::HalfYear),
         ..simple("4")
     };
@@ -158,7 +158,7 @@ fn half_months_of_a_french_livret() {
     // full year.
     let terms = DepositTerms {
         balance: BalanceRule::HalfMonths,
-        day_count: Counting::Days(DayCount::Thirty360),
+        day_count: DepositDayCount::Days(DayCount::Thirty360),
         posting: every(PostingEvery::Year),
         ..simple("6")
     };
@@ -175,7 +175,7 @@ fn passbook_of_a_closed_account() {
     // earns nothing.
     let terms = DepositTerms {
         balance: BalanceRule::LowestFrom10th,
-        day_count: Counting::Months,
+        day_count: DepositDayCount::Months,
         rounding: InterestRounding { to: RoundingUnit::parse("1", 2).unwrap(), ..simple("0").rounding },
         ..simple("4")
     };
@@ -197,7 +197,7 @@ fn livret_by_half_months_with_withdrawals() {
     // banque-info.com, "Le calcul des intérêts sur les livrets": 2 % from August to December.
     let terms = DepositTerms {
         balance: BalanceRule::HalfMonths,
-        day_count: Counting::Days(DayCount::Thirty360),
+        day_count: DepositDayCount::Days(DayCount::Thirty360),
         posting: every(PostingEvery::Year),
         ..simple("2")
     };
@@ -213,7 +213,7 @@ fn half_month_rule_sets_value_dates_of_deposits_and_withdrawals() {
     // amount.
     let terms = DepositTerms {
         balance: BalanceRule::HalfMonths,
-        day_count: Counting::Days(DayCount::Thirty360),
+        day_count: DepositDayCount::Days(DayCount::Thirty360),
         ..simple("24")
     };
     let pass_through = [("2024-12-31", "1000"), ("2025-01-03", "500"), ("2025-01-10", "-500")];
@@ -227,7 +227,7 @@ fn half_month_rule_sets_value_dates_of_deposits_and_withdrawals() {
 fn daily_interest_in_whole_cents() {
     // help.gxbank.my, "How is daily interest calculated?": 50, the next day 2,050 at 3 %, posted each day.
     let rounding = InterestRounding { each: RoundedEach::Day, ..simple("0").rounding };
-    let day_count = Counting::Days(DayCount::ActualActual);
+    let day_count = DepositDayCount::Days(DayCount::ActualActual);
     let terms = DepositTerms { day_count, compounding: Compounding::Daily, rounding, ..simple("3") };
     let movements = [("2023-12-29", "50"), ("2023-12-30", "2000"), ("2024-01-01", "-700")];
     assert_eq!(money(calculate(&movements[..2], "2024-01-01", &terms).balance), "2050.34");
@@ -246,7 +246,7 @@ fn regular_savings_match_published_future_values() {
     };
     // support.microsoft.com, "FV function": 500 plus 200 a month at 6 %, then 2,000 a month at 11 %.
     let monthly = |rate| DepositTerms {
-        day_count: Counting::Months,
+        day_count: DepositDayCount::Months,
         compounding: Compounding::Monthly,
         ..simple(rate)
     };
@@ -254,7 +254,7 @@ fn regular_savings_match_published_future_values() {
     assert_eq!(balance(&monthly("6"), "2025-11-01", saved), "2581.40");
     assert_eq!(balance(&monthly("11"), "2027-12-01", months(0, 35, "2000").collect()), "82846.25");
     // tuition.in, "Recurring Deposit Accounts" of the ICSE: 2,000 a month for 3 years at 8 % simple interest.
-    let simple_months = DepositTerms { day_count: Counting::Months, ..simple("8") };
+    let simple_months = DepositTerms { day_count: DepositDayCount::Months, ..simple("8") };
     assert_eq!(balance(&simple_months, "2028-01-01", months(0, 36, "2000").collect()), "80880.00");
 }
 
@@ -262,7 +262,7 @@ fn regular_savings_match_published_future_values() {
 fn effective_daily_rate() {
     // cajasipan.com.pe, "Caso 2": 0.90 % a year as 0.00002489 a day, with two withdrawals within the month.
     let terms = DepositTerms {
-        day_count: Counting::Days(DayCount::Actual360),
+        day_count: DepositDayCount::Days(DayCount::Actual360),
         compounding: Compounding::Daily,
         ..simple("0.89604")
     };
@@ -274,7 +274,7 @@ fn effective_daily_rate() {
 fn german_savings_book_with_a_free_withdrawal_allowance() {
     // n-heydorn.de, "Vorschusszinsen": 5,000 is withdrawn, of which 2,000 is free; the rest is charged a
     // quarter of 2 % for 90 days.
-    let early = Early {
+    let early = EarlyWithdrawalTerms {
         way: EarlyWay::LostDays,
         annual_rate: Some(rate("0.5")),
         less: AnnualRate::ZERO,
@@ -284,7 +284,7 @@ fn german_savings_book_with_a_free_withdrawal_allowance() {
     let terms = DepositTerms {
         early: Some(early),
         posting: every(PostingEvery::Year),
-        day_count: Counting::Days(DayCount::Thirty360),
+        day_count: DepositDayCount::Days(DayCount::Thirty360),
         ..simple("2")
     };
     let earned = calculate(&[("2025-01-01", "10000"), ("2025-07-01", "-5000")], "2026-01-01", &terms);
@@ -301,7 +301,7 @@ fn recurring_deposit_compounded_by_quarters() {
     let days: Vec<String> = months.collect();
     let movements: Vec<(&str, &str)> = days.iter().map(|day| (day.as_str(), "5000")).collect();
     let terms = DepositTerms {
-        day_count: Counting::Months,
+        day_count: DepositDayCount::Months,
         compounding: Compounding::Quarterly,
         term: Some(Term::Months(18)),
         ..simple("7.5")
@@ -313,7 +313,7 @@ fn recurring_deposit_compounded_by_quarters() {
 fn fixed_deposit_compounded_by_quarters_from_a_31st() {
     // sscbankgk.in: 100,000 at 9.75 % on 31 May 2013; the source rounds the result to 10,112.
     let terms = DepositTerms {
-        day_count: Counting::Months,
+        day_count: DepositDayCount::Months,
         compounding: Compounding::Quarterly,
         term: Some(Term::Months(12)),
         ..simple("9.75")
@@ -362,18 +362,23 @@ fn daily_overdraft_interest() {
 #[test]
 fn certificates_withdrawn_early() {
     // calculatorlib.com: 10,000 at 4.5 % with a penalty of 90 days' interest.
-    let early =
-        |method| Early { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None };
-    let forfeit = Early { days: 90, ..early(EarlyWay::LostDays) };
+    let early = |method| EarlyWithdrawalTerms {
+        way: method,
+        annual_rate: None,
+        less: AnnualRate::ZERO,
+        days: 0,
+        part: None,
+    };
+    let forfeit = EarlyWithdrawalTerms { days: 90, ..early(EarlyWay::LostDays) };
     let terms = DepositTerms { term: Some(Term::Months(12)), early: Some(forfeit), ..simple("4.5") };
     let earned = calculate_closed(&[("2025-01-01", "10000")], "2025-07-01", &terms);
     assert_eq!(lines(&earned), ["2025-07-01 interest 223.15", "2025-07-01 penalty 110.96"]);
     // support.australianmilitarybank.com.au: 50,000 at 5 % less 2 points, withdrawn after 8 of 12 months.
-    let cut = Early { less: rate("2"), ..early(EarlyWay::RateCut) };
+    let cut = EarlyWithdrawalTerms { less: rate("2"), ..early(EarlyWay::RateCut) };
     let terms = DepositTerms {
         term: Some(Term::Months(12)),
         early: Some(cut),
-        day_count: Counting::Months,
+        day_count: DepositDayCount::Months,
         ..simple("5")
     };
     assert_eq!(
@@ -381,7 +386,8 @@ fn certificates_withdrawn_early() {
         "1000.00"
     );
     // alumniagri.in: a two-year deposit at 8 %, closed after one year, which pays 7 % less one point.
-    let cut = Early { annual_rate: Some(rate("7")), less: rate("1"), ..early(EarlyWay::RateCut) };
+    let cut =
+        EarlyWithdrawalTerms { annual_rate: Some(rate("7")), less: rate("1"), ..early(EarlyWay::RateCut) };
     let terms = DepositTerms { term: Some(Term::Months(24)), early: Some(cut), ..simple("8") };
     assert_eq!(
         money(calculate_closed(&[("2025-01-01", "10000")], "2026-01-01", &terms).total_interest),
@@ -407,12 +413,17 @@ fn time_deposit_by_days_with_tax() {
 fn fixed_deposit_closed_early_at_the_held_rate_less_one_point() {
     // calculatorlib.com, "FD Premature Withdrawal Penalty Calculator": 100,000 at 7 %; the one year held pays
     // 6 % less 1.
-    let early =
-        Early { way: EarlyWay::RateCut, annual_rate: Some(rate("6")), less: rate("1"), days: 0, part: None };
+    let early = EarlyWithdrawalTerms {
+        way: EarlyWay::RateCut,
+        annual_rate: Some(rate("6")),
+        less: rate("1"),
+        days: 0,
+        part: None,
+    };
     let terms = DepositTerms {
         term: Some(Term::Months(24)),
         early: Some(early),
-        day_count: Counting::Months,
+        day_count: DepositDayCount::Months,
         ..simple("7")
     };
     assert_eq!(
@@ -427,7 +438,7 @@ fn withholding_tax_rounded_down() {
     let percent = fen_terms::Percent::parse("20.315").unwrap();
     let terms = DepositTerms {
         posting: every(PostingEvery::HalfYear),
-        day_count: Counting::Days(DayCount::Thirty360),
+        day_count: DepositDayCount::Days(DayCount::Thirty360),
         rounding: InterestRounding { mode: RoundingMode::Down, ..simple("0").rounding },
         withholding: Some(Withholding { percent, mode: RoundingMode::Down, to: RoundingUnit::MINOR }),
         ..simple("0.002")
@@ -456,7 +467,7 @@ fn demand_deposit_settled_on_the_20th() {
     // The 2005 rule of the People's Bank of China: interest is settled on the 20th of a quarter's last month
     // at that day's rate and posted on the 21st. An account closed in between gets the rate of its last day.
     let terms = DepositTerms {
-        day_count: Counting::Days(DayCount::Actual360),
+        day_count: DepositDayCount::Days(DayCount::Actual360),
         posting: Posting { every: PostingEvery::Quarter, last_day: Some(20), booked: Some(Booked::NextDay) },
         changes: vec![change("2007-12-21", "0.72")],
         change_rule: ChangeRule::RateOfPostingDay,

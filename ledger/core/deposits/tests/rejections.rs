@@ -60,10 +60,16 @@ fn invalid_term_deposit_terms_are_rejected() {
     assert_eq!(rejection(|deposit| deposit.terms.term = Some(Term::Months(u16::MAX))), TermMustNotBeZero);
     let after = AfterMaturity { annual_rate: rate("1"), on: MaturedOn::Deposit };
     assert_eq!(rejection(|deposit| deposit.terms.after_maturity = Some(after)), TermMissing);
-    let early =
-        Early { way: EarlyWay::OtherRate, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None };
+    let early = EarlyWithdrawalTerms {
+        way: EarlyWay::OtherRate,
+        annual_rate: None,
+        less: AnnualRate::ZERO,
+        days: 0,
+        part: None,
+    };
     assert_eq!(rejection(|deposit| deposit.terms.early = Some(early)), EarlyRateMissing);
-    let part = Early { annual_rate: Some(rate("1")), part: Some(Money::new(100_001)), ..early };
+    let part =
+        EarlyWithdrawalTerms { annual_rate: Some(rate("1")), part: Some(Money::new(100_001)), ..early };
     assert_eq!(rejection(|deposit| deposit.terms.early = Some(part)), PartTooLarge);
 }
 

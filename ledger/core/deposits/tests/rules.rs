@@ -9,17 +9,21 @@ use common::*;
 use fen_deposits::*;
 use fen_terms::{DayCount, Money};
 
-fn early_withdrawal(method: EarlyWay) -> Early {
-    Early { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None }
+fn early_withdrawal(method: EarlyWay) -> EarlyWithdrawalTerms {
+    EarlyWithdrawalTerms { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None }
 }
 
 fn certificate_of_deposit_terms(months: u16, annual_rate: &str) -> DepositTerms {
-    DepositTerms { term: Some(Term::Months(months)), day_count: Counting::Months, ..simple(annual_rate) }
+    DepositTerms {
+        term: Some(Term::Months(months)),
+        day_count: DepositDayCount::Months,
+        ..simple(annual_rate)
+    }
 }
 
 #[test]
 fn partial_early_withdrawal_leaves_the_rest_unchanged() {
-    let withdrawal = Early {
+    let withdrawal = EarlyWithdrawalTerms {
         annual_rate: Some(rate("0.36")),
         part: Some(Money::new(400_000)),
         ..early_withdrawal(EarlyWay::OtherRate)
@@ -34,13 +38,14 @@ fn partial_early_withdrawal_leaves_the_rest_unchanged() {
     deposit.movements.push(Movement { on: day("2025-07-15"), amount: -400_000, booked_on: None });
     assert_eq!(interest(&deposit).unwrap(), earned);
     deposit.closed_on = None;
-    deposit.terms.early = Some(Early { part: None, ..withdrawal });
+    deposit.terms.early = Some(EarlyWithdrawalTerms { part: None, ..withdrawal });
     assert_eq!(interest(&deposit).unwrap(), earned);
 }
 
 #[test]
 fn early_withdrawal_claws_back_paid_interest() {
-    let other = Early { annual_rate: Some(rate("1")), ..early_withdrawal(EarlyWay::OtherRate) };
+    let other =
+        EarlyWithdrawalTerms { annual_rate: Some(rate("1")), ..early_withdrawal(EarlyWay::OtherRate) };
     let terms = DepositTerms {
         early: Some(other),
         posting: every(PostingEvery::Year),
@@ -73,7 +78,7 @@ fn balance_earns_after_maturity() {
 fn backdated_movement_is_rebooked_or_corrected() {
     let terms = DepositTerms {
         posting: every(PostingEvery::Month),
-        day_count: Counting::Days(DayCount::Thirty360),
+        day_count: DepositDayCount::Days(DayCount::Thirty360),
         compounding: Compounding::None,
         ..simple("12")
     };
@@ -102,13 +107,14 @@ fn backdated_movement_is_rebooked_or_corrected() {
 fn reversal_restores_withdrawn_interest() {
     let terms = DepositTerms {
         posting: every(PostingEvery::Month),
-        day_count: Counting::Days(DayCount::Thirty360),
+        day_count: DepositDayCount::Days(DayCount::Thirty360),
         compounding: Compounding::None,
         ..simple("12")
     };
     let movements = [("2026-01-01", "10000"), ("2026-02-10", "-300"), ("2026-02-20", "300")];
     let mut deposit = deposit(&movements, "2026-01-01", "2026-05-01", &terms);
-    let mut reversal = TakenBack { paid_on: day("2026-02-10"), back_on: day("2026-02-20"), amount: -30_000 };
+    let mut reversal =
+        ReversedPayment { paid_on: day("2026-02-10"), back_on: day("2026-02-20"), amount: -30_000 };
     let earned = |deposit: &Deposit, reversal| {
         let earned = interest_with_reversals(deposit, &[reversal]).unwrap();
         let breakdown = breakdown_with_reversals(deposit, &[reversal], false).unwrap();
@@ -144,7 +150,7 @@ fn withdrawing_interest_on_its_booking_day_causes_no_overdraft() {
     for overdraft in [Some(overdraft), None] {
         let terms = DepositTerms {
             posting: Posting { booked: Some(Booked::NextDay), ..every(PostingEvery::Month) },
-            day_count: Counting::Days(DayCount::Thirty360),
+            day_count: DepositDayCount::Days(DayCount::Thirty360),
             compounding: Compounding::None,
             overdraft,
             ..simple("12")
@@ -163,12 +169,12 @@ fn minimum_balance_and_whole_unit_rules_limit_interest() {
             minimum,
             whole_units,
             posting: every(PostingEvery::Month),
-            day_count: Counting::Days(DayCount::Thirty360),
+            day_count: DepositDayCount::Days(DayCount::Thirty360),
             ..simple("36")
         };
         total(&movements, "2026-02-01", &terms)
     };
-    let minimum = |amount: u128, by| Some(Minimum { amount: Money::new(amount * 100), by });
+    let minimum = |amount: u128, by| Some(MinimumBalance { amount: Money::new(amount * 100), by });
     assert_eq!(total_with(None, None), "21.03");
     assert_eq!(total_with(None, Some(Money::new(100))), "21.00");
     assert_eq!(total_with(minimum(500, MinimumBy::Day), None), "15.01");
@@ -189,7 +195,7 @@ fn overdraft_has_an_interest_free_buffer_and_its_own_posting() {
 
 #[test]
 fn withdrawal_without_notice_forfeits_days_of_interest() {
-    let forfeit = Early { days: 90, ..early_withdrawal(EarlyWay::LostDays) };
+    let forfeit = EarlyWithdrawalTerms { days: 90, ..early_withdrawal(EarlyWay::LostDays) };
     let terms = DepositTerms { early: Some(forfeit), posting: every(PostingEvery::Year), ..simple("3.65") };
     let movements = [("2025-01-01", "10000"), ("2025-07-20", "-1000")];
     assert_eq!(

@@ -1,4 +1,4 @@
-//! The active ISO 4217 currencies as of [`Currency::LISTED_ON`], with their numbers and decimals, plus those
+//! The active ISO 4217 currencies as of [`Currency::ISO_4217_LIST_DATE`], with their numbers and decimals, plus those
 //! replaced since Fen first listed them. Existing accounts keep a replaced currency, but no new accounts are
 //! opened in it.
 
@@ -12,7 +12,7 @@ pub struct Currency {
 
 impl Currency {
     /// The publication date of the ISO 4217 list used here.
-    pub const LISTED_ON: &str = "2026-01-01";
+    pub const ISO_4217_LIST_DATE: &str = "2026-01-01";
 
     /// Returns the successor of a currency that is no longer legal tender, such as the euro for the lev.
     pub fn replaced_by(self) -> Option<Currency> {

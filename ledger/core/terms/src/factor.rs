@@ -149,5 +149,5 @@ pub fn interest(parts: &[(Money, Factor)], mode: RoundingMode, unit: Money) -> O
             numerator * factor.denominator + BigUint::from(balance.get()) * factor.numerator * &denominator;
         denominator *= factor.denominator;
     }
-    mode.divide_any(&numerator, &denominator, unit)
+    mode.divide_big_integers(&numerator, &denominator, unit)
 }

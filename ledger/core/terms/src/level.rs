@@ -24,7 +24,7 @@ pub fn level(owed: &BigRational, later: &[Factor], rounding: &Rounding) -> Optio
     let levels = LevelInstalmentWeights::new(&numerators, &common.denominator);
     let scaled_balance = owed.numer().magnitude() * &common.denominator;
     let ExactFraction { numerator, denominator } = levels.instalment_to_repay(0, &scaled_balance)?;
-    rounding.mode.divide_any(
+    rounding.mode.divide_big_integers(
         &numerator,
         &(denominator * owed.denom().magnitude()),
         rounding.instalment_unit(),

@@ -236,7 +236,7 @@ impl FlatInterest {
 
     /// Rounds interest as it is billed.
     fn round_as_billed(&self, exact: &BigUint) -> Option<BigUint> {
-        let rounded = self.rounding.mode.divide_any(exact, &self.denominator, self.rounding.to)?;
+        let rounded = self.rounding.mode.divide_big_integers(exact, &self.denominator, self.rounding.to)?;
         Some(&self.denominator * rounded.get())
     }
 }

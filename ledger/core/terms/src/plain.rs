@@ -14,7 +14,7 @@
 
 mod walk;
 
-pub use walk::Walk;
+pub use walk::InstalmentCursor;
 
 use crate::day::{Day, DueDays, Period, PeriodUnit};
 use crate::day_count::{DayCount, by_calendar_year};
@@ -238,3 +238,7 @@ fn accrual_units(terms: &Terms, period: Period) -> (AccrualUnit, u128, u128) {
         }
     }
 }
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::InstalmentCursor as Walk;

@@ -2,11 +2,24 @@
 
 #![allow(missing_docs, reason = "each is an alias of the item that it names")]
 
-use crate::{Day, Plain};
+use crate::{Currency, Day, Money, Plain, RoundingMode};
+use num_bigint::BigUint;
 
 #[doc(hidden)]
 impl Plain {
     pub fn is_sure(&self, disbursed_on: Day) -> bool {
         self.always_has_schedule(disbursed_on)
+    }
+}
+
+#[doc(hidden)]
+impl Currency {
+    pub const LISTED_ON: &str = Self::ISO_4217_LIST_DATE;
+}
+
+#[doc(hidden)]
+impl RoundingMode {
+    pub fn divide_any(self, numerator: &BigUint, denominator: &BigUint, unit: Money) -> Option<Money> {
+        self.divide_big_integers(numerator, denominator, unit)
     }
 }

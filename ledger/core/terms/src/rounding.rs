@@ -86,7 +86,12 @@ impl RoundingMode {
 
     /// Rounds `numerator / denominator`, of arbitrary size, to a multiple of `unit`. Returns `None` if the
     /// denominator or unit is zero or the result overflows 128 bits.
-    pub fn divide_any(self, numerator: &BigUint, denominator: &BigUint, unit: Money) -> Option<Money> {
+    pub fn divide_big_integers(
+        self,
+        numerator: &BigUint,
+        denominator: &BigUint,
+        unit: Money,
+    ) -> Option<Money> {
         let divisor = denominator * unit.get();
         if divisor == BigUint::ZERO {
             return None;
@@ -102,7 +107,7 @@ impl RoundingMode {
     /// Rounds an exact value to a multiple of `unit`. Returns `None` if it is negative, the unit is zero or
     /// the result overflows 128 bits.
     pub fn round(self, exact: &BigRational, unit: Money) -> Option<Money> {
-        self.divide_any(&exact.numer().to_biguint()?, &exact.denom().to_biguint()?, unit)
+        self.divide_big_integers(&exact.numer().to_biguint()?, &exact.denom().to_biguint()?, unit)
     }
 }
 
@@ -155,8 +160,11 @@ mod tests {
         assert_eq!(RoundingMode::Up.divide(u128::MAX, 1, Money::new(2)), None);
         let minus_one = BigRational::from_integer((-1).into());
         assert_eq!(RoundingMode::Down.round(&minus_one, Money::new(1)), None);
-        assert_eq!(RoundingMode::Up.divide_any(&1_u8.into(), &BigUint::ZERO, Money::new(1)), None);
-        assert_eq!(RoundingMode::Up.divide_any(&1_u8.into(), &1_u8.into(), Money::ZERO), None);
-        assert_eq!(RoundingMode::Up.divide_any(&u128::MAX.into(), &1_u8.into(), Money::new(2)), None);
+        assert_eq!(RoundingMode::Up.divide_big_integers(&1_u8.into(), &BigUint::ZERO, Money::new(1)), None);
+        assert_eq!(RoundingMode::Up.divide_big_integers(&1_u8.into(), &1_u8.into(), Money::ZERO), None);
+        assert_eq!(
+            RoundingMode::Up.divide_big_integers(&u128::MAX.into(), &1_u8.into(), Money::new(2)),
+            None
+        );
     }
 }

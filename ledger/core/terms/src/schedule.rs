@@ -153,7 +153,7 @@ impl<'a> ScheduleCalculator<'a> {
 
     fn round_to_money(&self, numerator: &BigUint) -> Option<Money> {
         let rounding = &self.terms.rounding;
-        rounding.mode.divide_any(numerator, self.period_interest.denominator(), rounding.to)
+        rounding.mode.divide_big_integers(numerator, self.period_interest.denominator(), rounding.to)
     }
 
     /// Returns the principal part of an instalment whose own interest is `own_interest`. The amount actually
@@ -208,7 +208,7 @@ impl<'a> ScheduleCalculator<'a> {
                 .whole_term_level_instalment(usize::from(self.terms.grace.principal), self.owed)?,
         };
         let rounding = &self.terms.rounding;
-        rounding.mode.divide_any(&numerator, &denominator, rounding.instalment_unit())
+        rounding.mode.divide_big_integers(&numerator, &denominator, rounding.instalment_unit())
     }
 }
 

@@ -40,7 +40,7 @@ pub struct Excerpt {
 
 impl Excerpt {
     /// Returns whether a file's first line declares it to be an excerpt.
-    pub fn is_one(text: &str) -> bool {
+    pub fn is_excerpt(text: &str) -> bool {
         text.lines().next() == Some(EXCERPT_HEADER)
     }
 

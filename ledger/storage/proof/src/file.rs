@@ -48,7 +48,7 @@ pub struct Consistency {
 
 /// The statement proved by a verified file.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Checked {
+pub enum VerifiedClaim {
     /// The key signed this digest.
     Digest(Digest),
     /// The record is in the digest's history.
@@ -104,7 +104,7 @@ impl Inclusion {
         out + &self.note
     }
 
-    fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofError> {
+    fn check(text: &str, key: &PublicKey) -> Result<VerifiedClaim, ProofError> {
         let (head, note, note_line) = split_at_blank_line(text, 1)?;
         let mut lines = TextLines::new(head, 1);
         lines.parse_next_line("the kind of proof", Some)?;
@@ -122,7 +122,7 @@ impl Inclusion {
         if proof.to_text() != text {
             return Err(ProofError::Spelling);
         }
-        Ok(Checked::Inclusion { record: Box::new(record), index, digest })
+        Ok(VerifiedClaim::Inclusion { record: Box::new(record), index, digest })
     }
 }
 
@@ -134,7 +134,7 @@ impl Consistency {
         format!("{out}{}\n{}", self.older, self.newer)
     }
 
-    fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofError> {
+    fn check(text: &str, key: &PublicKey) -> Result<VerifiedClaim, ProofError> {
         let (head, notes, older_line) = split_at_blank_line(text, 1)?;
         let mut lines = TextLines::new(head, 1);
         lines.parse_next_line("the kind of proof", Some)?;
@@ -151,7 +151,7 @@ impl Consistency {
         if proof.to_text() != text {
             return Err(ProofError::Spelling);
         }
-        Ok(Checked::Consistency { older, newer })
+        Ok(VerifiedClaim::Consistency { older, newer })
     }
 }
 
@@ -180,11 +180,11 @@ fn check_digest_succession(older: &Digest, newer: &Digest) -> Result<(), ProofEr
 ///
 /// # Errors
 /// Returns a [`ProofError`] if verification fails. The file then proves nothing.
-pub fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofError> {
+pub fn check(text: &str, key: &PublicKey) -> Result<VerifiedClaim, ProofError> {
     match text.lines().next() {
         Some(INCLUSION_PROOF_HEADER) => Inclusion::check(text, key),
         Some(CONSISTENCY_PROOF_HEADER) => Consistency::check(text, key),
-        Some(line) if line.contains("/shard/") => Digest::open(text, key).map(Checked::Digest),
+        Some(line) if line.contains("/shard/") => Digest::open(text, key).map(VerifiedClaim::Digest),
         Some(_) | None => Err(ProofError::UnknownKind),
     }
 }

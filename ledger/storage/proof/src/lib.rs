@@ -43,7 +43,7 @@ pub use error::ProofError;
 #[cfg(feature = "ring")]
 pub use excerpt::Excerpt;
 #[cfg(feature = "ring")]
-pub use file::{Checked, Consistency, Inclusion, RECORD_BYTES, check};
+pub use file::{Consistency, Inclusion, RECORD_BYTES, VerifiedClaim, check};
 #[cfg(feature = "ring")]
 pub use note::{PublicKey, SigningKey};
 #[cfg(feature = "ring")]
@@ -55,3 +55,8 @@ pub use tree::TreeHash;
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::ProofError as ProofFault;
+
+// Deprecated name from earlier releases.
+#[cfg(feature = "ring")]
+#[doc(hidden)]
+pub use self::VerifiedClaim as Checked;

@@ -13,3 +13,12 @@ pub type Sum = crate::digest::DecimalSum;
 #[cfg(feature = "ring")]
 #[deprecated(note = "renamed to `DigestTotals`")]
 pub type LedgerTotals = crate::digest::DigestTotals;
+
+#[cfg(feature = "ring")]
+#[doc(hidden)]
+#[allow(missing_docs, reason = "each is an alias of the item that it names")]
+impl crate::excerpt::Excerpt {
+    pub fn is_one(text: &str) -> bool {
+        Self::is_excerpt(text)
+    }
+}

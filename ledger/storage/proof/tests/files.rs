@@ -5,8 +5,8 @@
 use fen_proof::digest::origin;
 use fen_proof::tree::{PerfectTree, Subtrees, TreeHead, consistency, inclusion, neighbours, root};
 use fen_proof::{
-    Checked, Consistency, DecimalSum, Digest, DigestTotals, Excerpt, Inclusion, ProofError, PublicKey,
-    RECORD_BYTES, SigningKey, TreeHash, check, note,
+    Consistency, DecimalSum, Digest, DigestTotals, Excerpt, Inclusion, ProofError, PublicKey, RECORD_BYTES,
+    SigningKey, TreeHash, VerifiedClaim, check, note,
 };
 use proptest::prelude::*;
 
@@ -81,7 +81,7 @@ fn excerpt_file(first: u64, count: u64, size: u64) -> Excerpt {
 
 /// Returns whether a file of any kind is accepted.
 fn is_accepted(text: &str) -> bool {
-    if Excerpt::is_one(text) {
+    if Excerpt::is_excerpt(text) {
         Excerpt::check(text, key().public()).is_ok()
     } else {
         check(text, key().public()).is_ok()
@@ -96,16 +96,16 @@ fn rejection(text: &str) -> ProofError {
 fn valid_files_are_accepted() {
     let public = key().public().clone();
     let text = digest(9).sign(&key());
-    assert_eq!(check(&text, &public), Ok(Checked::Digest(digest(9))));
+    assert_eq!(check(&text, &public), Ok(VerifiedClaim::Digest(digest(9))));
     assert_eq!(Digest::read_unchecked(&text), Ok(digest(9)));
     let proved = check(&inclusion_file(5, 9).to_text(), &public).unwrap();
-    let expected = Checked::Inclusion { record: Box::new(record(5)), index: 5, digest: digest(9) };
+    let expected = VerifiedClaim::Inclusion { record: Box::new(record(5)), index: 5, digest: digest(9) };
     assert_eq!(proved, expected);
     let excerpt = excerpt_file(3, 4, 9);
     assert_eq!(Excerpt::check(&excerpt.to_text(), &public), Ok((excerpt, digest(9))));
     for (older, newer) in [(0, 0), (0, 4), (3, 9), (8, 9), (9, 9)] {
         let proved = check(&consistency_file(older, newer).to_text(), &public).unwrap();
-        assert_eq!(proved, Checked::Consistency { older: digest(older), newer: digest(newer) });
+        assert_eq!(proved, VerifiedClaim::Consistency { older: digest(older), newer: digest(newer) });
     }
 }
 
@@ -159,7 +159,7 @@ fn witness_cosignature_is_accepted() {
     let text = digest(9).to_text();
     let line = witness.sign(&text).rsplit_once("\n\n").unwrap().1.to_owned();
     let both = digest(9).sign(&key()) + &line;
-    assert_eq!(check(&both, key().public()), Ok(Checked::Digest(digest(9))));
+    assert_eq!(check(&both, key().public()), Ok(VerifiedClaim::Digest(digest(9))));
     let signed = digest(9).sign(&key());
     let twice = format!("{signed}{}", signed.rsplit_once("\n\n").unwrap().1);
     assert!(matches!(rejection(&twice), ProofError::Malformed { .. }));

@@ -71,7 +71,7 @@ impl Model {
             return None;
         }
         let retry = self.clone().create_transfer(&opening_transfer(request, &request.account), clock);
-        let is_same = retry.status == CreateTransferStatus::Exists && !request.has_two_sides();
+        let is_same = retry.status == CreateTransferStatus::Exists && !request.has_debit_and_credit_balance();
         (!is_same).then_some(Status::ExistsWithDifferentOpeningBalance)
     }
 

@@ -25,7 +25,7 @@ impl Model {
     }
 
     fn put_product(&mut self, product: &Product, timestamp: Timestamp) -> Status {
-        assert_eq!(product.first_contradiction(), None, "the model is given only consistent products");
+        assert_eq!(product.first_validation_error(), None, "the model is given only consistent products");
         assert!(product.id < 1 << 55, "the model is given products whose ids are not hashed");
         let before = self.products.iter().rev().find(|existing| existing.id == product.id);
         match before {

@@ -19,7 +19,7 @@ use crate::money::ScriptCurrency;
 use crate::output;
 use crate::run::ScriptRunner;
 use fen_book::agreement::command::{AgreementCommand, AgreementOrder};
-use fen_book::purpose::register::{AccountRestrictions, Held};
+use fen_book::purpose::register::{AccountHold, AccountRestrictions};
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{AccountId, Amount, Command, LedgerCode, Reply, TransferId};
 use fen_json::command::{ExecCommand, parse_command};
@@ -256,6 +256,6 @@ impl ScriptRunner<'_> {
     }
 }
 
-fn format_held_amount(held: &Held, currency: ScriptCurrency) -> String {
+fn format_held_amount(held: &AccountHold, currency: ScriptCurrency) -> String {
     if held.amount.is_max() { "everything".to_owned() } else { currency.format_amount(held.amount) }
 }

@@ -32,7 +32,7 @@ use crate::run::ScriptRunner;
 use fen_book::loan::command::{LoanCommand, LoanReply, TIMESTAMPS_PER_EVENT};
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::money::{Money, Parts};
-use fen_book::loan::order::DUE;
+use fen_book::loan::order::ALL_AMOUNTS_DUE;
 use fen_book::loan::sale::is_sale_result_account;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
@@ -136,7 +136,7 @@ impl ScriptRunner<'_> {
             let ledger = self.loan_ledgers.get(&loan_id).copied().unwrap_or(CNY_LEDGER);
             let amount = match amount {
                 "payoff" => self.lookup_loan_view(loan)?.payoff.to_amount(),
-                "due" => DUE,
+                "due" => ALL_AMOUNTS_DUE,
                 text => ScriptCurrency::from_ledger(ledger).parse_amount(text)?,
             };
             put(if verb == "sell" { "price" } else { "amount" }, amount.get().to_string());

@@ -71,7 +71,8 @@ impl ScriptRunner<'_> {
             self.send_standing_order_command(&BatchOrder::Begin { day });
             self.standing_orders.last_paid_on = day;
             let on = Day::from_number(day.get()).unwrap_or(Day::MAX);
-            let due = self.standing_orders.orders.iter().filter(|(instruction, _)| instruction.falls_on(day));
+            let due =
+                self.standing_orders.orders.iter().filter(|(instruction, _)| instruction.is_due_on(day));
             let lines =
                 due.map(|(instruction, payment)| format!("pay {payment} id={}-{on}", instruction.name));
             for line in lines.collect::<Vec<_>>() {

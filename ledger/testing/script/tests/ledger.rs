@@ -12,7 +12,7 @@ use fen_book::{
     Transfer, TransferId,
 };
 use fen_json::report::{Report, ReportResults};
-use fen_ledger::past::Past;
+use fen_ledger::past::HistorySource;
 use fen_ledger::{Body, Clock, Ledger, LoanView, Options};
 use fen_script::Subject;
 use fen_script::golden::{self, MismatchAction};

@@ -4,9 +4,11 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::decision::{CreditDecision, DecisionCause, DecisionOutcome, Score, ScoreScale};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::event::ChargeKind;
-use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData};
 use fen_book::loan::product::{Product, SpecifiedTerms};
-use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+use fen_book::receivables::order::{
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+};
 use fen_book::slots::hash_of;
 use fen_book::snapshot::Table;
 use fen_book::{
@@ -67,7 +69,7 @@ impl Replica {
         let previous = self.store.pin_current_generation();
         let mut draft = self.store.begin_draft()?;
         for (id, _) in previous.pages() {
-            if Table::OF_OPEN_CHUNK.iter().any(|table| table.number() == id.table) {
+            if Table::REWRITTEN_BY_EVERY_CHECKPOINT.iter().any(|table| table.number() == id.table) {
                 draft.remove(id);
             }
         }
@@ -178,7 +180,7 @@ impl Bank {
                 account_id,
                 amount: Amount::new(100_000),
                 terms: SpecifiedTerms { periods: Some(periods), ..SpecifiedTerms::default() },
-                facts: Facts { decision: loan_id, ..Facts::default() },
+                facts: OriginationData { decision: loan_id, ..OriginationData::default() },
             };
             let (effective_on, act) =
                 (BusinessDate::new(self.today), LoanAction::Disburse(Box::new(opening)));
@@ -198,8 +200,8 @@ impl Bank {
             let number = u128::try_from(self.below(30)).unwrap() + 1;
             let [account_id, from, to] = [0, 1, 2].map(|offset| borrower(number + offset));
             let due_on = Day::from_number(self.today + if self.below(16) == 0 { 900 } else { 20 }).unwrap();
-            let (amount, late, is_elsewhere) = (Amount::new(5_000), LateTerms::default(), false);
-            let passing = Passing { id, from, to, amount, with_recourse: true, is_elsewhere };
+            let (amount, late, is_elsewhere) = (Amount::new(5_000), LatePaymentTerms::default(), false);
+            let passing = ReceivableAssignment { id, from, to, amount, with_recourse: true, is_elsewhere };
             let confirmation =
                 ReceivableAction::Confirm { supplier: from, amount, due_on, is_elsewhere, late };
             for act in [confirmation, ReceivableAction::Pass(passing)] {

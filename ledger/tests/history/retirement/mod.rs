@@ -48,7 +48,10 @@ fn assert_same_ledger_state(shard: &Shard, reference: &Shard, loans: &[LoanOrder
             all.borrower_account(order.loan_id, accounts),
             expected.loans().borrower_account(order.loan_id, accounts)
         );
-        assert_eq!(all.order(order.id, accounts), expected.loans().order(order.id, accounts));
+        assert_eq!(
+            all.applied_operation(order.id, accounts),
+            expected.loans().applied_operation(order.id, accounts)
+        );
         assert_eq!(book.decisions().get(order.loan_id), expected.decisions().get(order.loan_id));
     }
 }

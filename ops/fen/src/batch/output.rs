@@ -3,7 +3,9 @@
 use crate::print::{Column, count, render_table as print_table, shell_quote};
 use data_encoding::HEXLOWER;
 use fen_book::Timestamp;
-use fen_book::payment_files::{BatchEntry, BatchFile, BatchProgress, BatchState, PAUSE_NANOSECONDS};
+use fen_book::payment_files::{
+    BatchEntry, BatchFile, BatchProgress, BatchState, PROGRESS_REPORT_TIMEOUT_NANOSECONDS,
+};
 use fen_payments::file_store::format_registry_total;
 use fen_payments::run::RunResult;
 use fen_payments::values::currency_code;
@@ -121,8 +123,9 @@ pub(super) fn format_files_table(entries: &[BatchEntry], now: Option<Timestamp>)
 }
 
 fn format_batch_state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
-    let is_active =
-        now.is_some_and(|now| now.get().saturating_sub(entry.changed_at.get()) <= PAUSE_NANOSECONDS);
+    let is_active = now.is_some_and(|now| {
+        now.get().saturating_sub(entry.changed_at.get()) <= PROGRESS_REPORT_TIMEOUT_NANOSECONDS
+    });
     match entry.state {
         BatchState::AwaitsRelease => translate!("cli-batch-awaiting-approval"),
         BatchState::GoesOn if is_active => {
@@ -205,7 +208,7 @@ pub(super) fn format_file_run_summary(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::payment_files::{BatchOrder, Batches, Next};
+    use fen_book::payment_files::{BatchNextStep, BatchOrder, Batches};
 
     #[test]
     fn file_without_recent_progress_is_shown_as_stopped() {
@@ -213,7 +216,7 @@ mod tests {
         let progress = BatchProgress { position: 20_000, ..BatchProgress::default() };
         let mut batches = Batches::default();
         batches.take(&BatchOrder::Enter(Box::new(file)), Timestamp::new(0));
-        let report = BatchOrder::Report { key: 7, progress, next: Next::GoesOn };
+        let report = BatchOrder::Report { key: 7, progress, next: BatchNextStep::GoesOn };
         let entry = batches.take(&report, Timestamp::new(2_000_000_000)).entry.unwrap();
         let seconds = |seconds: u64| Some(Timestamp::new(seconds * 1_000_000_000));
         assert_eq!(format_batch_state(&entry, seconds(3)), "at 20,000 of 50,000, 10000 a second");

@@ -20,7 +20,7 @@ fn restart_blocker(overview: &ClusterStatus) -> Option<String> {
     if let Some((node, error)) = overview.silent.first() {
         return Some(format!("node {node} is not responding: {error}"));
     }
-    if let Some(group) = overview.groups.iter().find(|group| !overview.commits(group)) {
+    if let Some(group) = overview.groups.iter().find(|group| !overview.can_commit(group)) {
         return Some(format!("{} cannot commit", fen_api::problems::name(group.group)));
     }
     let rejected = overview.healths.iter().flat_map(|health| health.refused.iter().chain(&health.refusals));

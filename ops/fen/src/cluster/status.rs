@@ -118,7 +118,7 @@ pub(super) async fn fetch_status_and_health_findings(
     // user wait for one.
     let is_bootstrapped = overview.reply.groups.iter().any(|group| group.group > 0);
     let directory = overview.groups.iter().find(|group| group.group == 0);
-    if is_bootstrapped && directory.is_none_or(|directory| overview.commits(directory)) {
+    if is_bootstrapped && directory.is_none_or(|directory| overview.can_commit(directory)) {
         overview.plan = client.plan().await.unwrap_or_default();
     }
     overview.releases = client.releases().await.unwrap_or_default();
@@ -137,7 +137,7 @@ fn payment_availability_summary(overview: &ClusterStatus) -> String {
         return "this site is fenced".to_owned();
     }
     let shards = overview.groups.iter().filter(|group| group.group > 0);
-    let (paying, stopped): (Vec<_>, Vec<_>) = shards.partition(|group| overview.commits(group));
+    let (paying, stopped): (Vec<_>, Vec<_>) = shards.partition(|group| overview.can_commit(group));
     let names: Vec<String> = stopped.iter().map(|group| name(group.group)).collect();
     let split = overview.reply.split.as_ref().filter(|split| split.blocks_customers);
     match (&paying[..], &stopped[..]) {

@@ -22,7 +22,7 @@ fn format_quorum(status: &ClusterStatus, group: &wire::GroupStatus) -> String {
     let (voters, healthy) = (group.voters.len(), status.healthy_voters(group));
     let state = match healthy.checked_sub(voters / 2 + 1) {
         None => "LOST",
-        Some(_) if !status.commits(group) => "STALLED",
+        Some(_) if !status.can_commit(group) => "STALLED",
         Some(0) if voters > 1 => "at risk",
         Some(_) => "ok",
     };

@@ -10,7 +10,7 @@ use crate::print;
 use crate::receivable::build_receivable_action;
 use fen_book::agreement::command::AgreementAction;
 use fen_book::purpose::rule::SpendingRule;
-use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction};
+use fen_book::receivables::order::{LatePaymentTerms, ReceivableAction, ReceivableAssignment};
 use fen_book::{AccountFlags, AccountId, Amount};
 use fen_connection::{Connection, report_query};
 use fen_json::loans::business_date;
@@ -125,11 +125,18 @@ fn run_receivable_scenario(connection: &dyn Connection) -> Result<String, Failur
         amount: Amount::new(100_000_000),
         due_on,
         is_elsewhere: false,
-        late: LateTerms::default(),
+        late: LatePaymentTerms::default(),
     };
     submit_account_action(connection, BUYER_ACCOUNT.get(), build_receivable_action(RECEIVABLE_ID, confirm))?;
     let amount = Amount::new(40_000_000);
-    let part = |id, from, to| Passing { id, from, to, amount, with_recourse: false, is_elsewhere: false };
+    let part = |id, from, to| ReceivableAssignment {
+        id,
+        from,
+        to,
+        amount,
+        with_recourse: false,
+        is_elsewhere: false,
+    };
     submit_account_action(
         connection,
         0,

@@ -7,9 +7,9 @@ use crate::print::{self, Column, render_table};
 use crate::statement::{format_requester, format_transfer_id};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use fen_book::callers::caller_in;
+use fen_book::callers::latest_recorded_caller;
 use fen_book::loan::codes::EVENT_CODE;
-use fen_book::non_money::last_in;
+use fen_book::non_money::trailing_non_money_record;
 use fen_json::loans::LOAN_OPS;
 use fen_json::report::feed::write_non_monetary_record;
 use fen_ledger::{Transfer, TransferFlags, TransferId, loan_posting};
@@ -89,9 +89,9 @@ pub(super) struct HistoryExcerptReport {
 impl HistoryExcerptReport {
     pub(super) fn from_excerpt(excerpt: &Excerpt, digest: Digest) -> Self {
         let records: Vec<Transfer> = excerpt.records.iter().map(decode_transfer).collect();
-        let requested_by = caller_in(records.iter().rev().copied());
+        let requested_by = latest_recorded_caller(records.iter().rev().copied());
         let last = records.last().copied().unwrap_or_default();
-        let order = last_in(&records).filter(|_| !last.is_transfer()).map(|order| {
+        let order = trailing_non_money_record(&records).filter(|_| !last.is_transfer()).map(|order| {
             let mut text = String::new();
             write_non_monetary_record(&mut text, &order);
             serde_json::from_str(&text).unwrap_or(Value::Null)

@@ -5,7 +5,7 @@ use super::fields::{decode_transfer, digest_json, transfer_json};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, count};
 use clap::Args;
-use fen_proof::{Checked, Digest, Excerpt, PublicKey, check};
+use fen_proof::{Digest, Excerpt, PublicKey, VerifiedClaim, check};
 use serde_json::{Value, json};
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -32,7 +32,7 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let key = public_key(&arguments.key)?;
     let text = super::read(&arguments.file)?;
-    if Excerpt::is_one(&text) {
+    if Excerpt::is_excerpt(&text) {
         let (excerpt, digest) =
             Excerpt::check(&text, &key).map_err(|error| rejected_file_failure(&arguments.file, &error))?;
         arguments.require_digest(&key, &[&digest])?;
@@ -47,10 +47,10 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let checked = check(&text, &key).map_err(|error| rejected_file_failure(&arguments.file, &error))?;
     match &checked {
-        Checked::Digest(digest) | Checked::Inclusion { digest, .. } => {
+        VerifiedClaim::Digest(digest) | VerifiedClaim::Inclusion { digest, .. } => {
             arguments.require_digest(&key, &[digest])?;
         }
-        Checked::Consistency { older, newer } => arguments.require_digest(&key, &[older, newer])?,
+        VerifiedClaim::Consistency { older, newer } => arguments.require_digest(&key, &[older, newer])?,
     }
     if json {
         super::print_json(&verified_proof_json(&checked))?;
@@ -87,14 +87,14 @@ fn public_key(text: &str) -> Result<PublicKey, Failure> {
     PublicKey::parse(&encoded).map_err(|error| Failure::usage(format!("--key: {error}")))
 }
 
-fn verified_proof_json(checked: &Checked) -> Value {
+fn verified_proof_json(checked: &VerifiedClaim) -> Value {
     match checked {
-        Checked::Digest(digest) => json!({ "proves": "digest", "digest": digest_json(digest) }),
-        Checked::Inclusion { record, index, digest } => {
+        VerifiedClaim::Digest(digest) => json!({ "proves": "digest", "digest": digest_json(digest) }),
+        VerifiedClaim::Inclusion { record, index, digest } => {
             let transfer = transfer_json(&decode_transfer(record));
             json!({ "proves": "inclusion", "record": index, "transfer": transfer, "digest": digest_json(digest) })
         }
-        Checked::Consistency { older, newer } => {
+        VerifiedClaim::Consistency { older, newer } => {
             json!({ "proves": "consistency", "older": digest_json(older), "newer": digest_json(newer) })
         }
     }
@@ -106,10 +106,10 @@ fn describe_digest_coverage(digest: &Digest) -> String {
     format!("{} {records} of {}{date}", count(digest.head.size), digest.origin)
 }
 
-fn format_check_result(checked: &Checked) -> String {
+fn format_check_result(checked: &VerifiedClaim) -> String {
     match checked {
-        Checked::Digest(digest) => format!("The key signed this digest.\n\n{}", digest.to_text()),
-        Checked::Inclusion { record, index, digest } => {
+        VerifiedClaim::Digest(digest) => format!("The key signed this digest.\n\n{}", digest.to_text()),
+        VerifiedClaim::Inclusion { record, index, digest } => {
             let transfer = decode_transfer(record);
             format!(
                 "This transfer is record {index} of the signed history: the first {}.\n\ntransfer \
@@ -124,7 +124,7 @@ fn format_check_result(checked: &Checked) -> String {
                 transfer.timestamp,
             )
         }
-        Checked::Consistency { older, newer } => format!(
+        VerifiedClaim::Consistency { older, newer } => format!(
             "Nothing was changed or removed between the two digests: the first {}\nbegin with the first {}.\n",
             describe_digest_coverage(newer),
             describe_digest_coverage(older)

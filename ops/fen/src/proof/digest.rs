@@ -8,7 +8,7 @@ use crate::errors::{ledger_stopped_failure, open_existing};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_ledger::Ledger;
-use fen_ledger::proof::Content;
+use fen_ledger::proof::HistoryHeadContent;
 use fen_proof::{Digest, SigningKey};
 use std::path::{Path, PathBuf};
 
@@ -70,7 +70,8 @@ fn sign_local_ledger_digest(
     json: bool,
 ) -> Result<Exit, Failure> {
     let ledger = open_existing(data)?;
-    let content = if arguments.books { Content::TotalsAndBooks } else { Content::Totals };
+    let content =
+        if arguments.books { HistoryHeadContent::TotalsAndBooks } else { HistoryHeadContent::Totals };
     let (digest, note) = sign_and_store_digest(&ledger, data, key, arguments.shard, content)?;
     if json {
         if arguments.out.is_some() {
@@ -95,7 +96,7 @@ pub(super) fn sign_and_store_digest(
     directory: &Path,
     key: &SigningKey,
     shard: u32,
-    content: Content,
+    content: HistoryHeadContent,
 ) -> Result<(Digest, String), Failure> {
     let head = ledger.history_head(content).map_err(|error| ledger_stopped_failure(&error))?;
     let (digest, note) = sign_history_head(&head, key, shard)?;

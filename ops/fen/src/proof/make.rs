@@ -11,7 +11,7 @@ use crate::errors::{ledger_stopped_failure, open_existing};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_book::RecordNumber;
-use fen_ledger::proof::{Content, RecordTree};
+use fen_ledger::proof::{HistoryHeadContent, RecordTree};
 use fen_ledger::{Direction, Ledger, Transfer, TransferId};
 use fen_proof::{Consistency, Digest, Inclusion, TreeHash};
 use std::path::{Path, PathBuf};
@@ -172,7 +172,8 @@ fn load_or_sign_digest(ledger: &Ledger, data: &Path, arguments: &Arguments) -> R
     }
     if let Some(path) = &arguments.key {
         let key = signing_key(path)?;
-        let (digest, note) = sign_and_store_digest(ledger, data, &key, arguments.shard, Content::Totals)?;
+        let (digest, note) =
+            sign_and_store_digest(ledger, data, &key, arguments.shard, HistoryHeadContent::Totals)?;
         return Ok(StoredDigest { digest, note });
     }
     stored::read_newest_digest(&stored::digest_dir(data))?.ok_or_else(|| {
@@ -201,7 +202,7 @@ fn prove_non_monetary_operation(
     request: ProofRequest,
 ) -> Result<String, Failure> {
     let mut tree = ledger.record_tree().map_err(|error| ledger_stopped_failure(&error))?;
-    let found = tree.find_order(request.id).map_err(|error| ledger_stopped_failure(&error))?;
+    let found = tree.find_command_records(request.id).map_err(|error| ledger_stopped_failure(&error))?;
     let numbers = found
         .ok_or_else(|| Failure::not_found(format!("{} does not exist in this ledger", request.name())))?;
     check_root_matches_digest(&mut tree, &stored.digest)?;

@@ -101,7 +101,7 @@ impl ShardProofClient {
         let ProofRequest { id, is_order, with_caller } = request;
         let transfer = TransferId::new(id);
         match (is_order, with_caller) {
-            (true, _) => self.block_on(self.client.inclusion_of_order(shard, id, size, with_caller)),
+            (true, _) => self.block_on(self.client.command_inclusion_proof(shard, id, size, with_caller)),
             (false, true) => self.block_on(self.client.inclusion_with_caller(shard, transfer, size)),
             (false, false) => self.block_on(self.client.inclusion(shard, transfer, size)),
         }

@@ -8,7 +8,7 @@ use fen_access::access::AccessCommand;
 use fen_access::request::AccessControlRequest;
 use fen_api::{Client, ClientError, records, wire};
 use fen_book::payment_files::{
-    BatchFile, BatchOrder, BatchProgress, BatchReply, BatchStatus, Instruction, Next,
+    BatchFile, BatchNextStep, BatchOrder, BatchProgress, BatchReply, BatchStatus, Instruction,
 };
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, TransferId};
 use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
@@ -44,7 +44,7 @@ pub(super) fn pending_file(subject: RequestTargets) -> BatchOrder {
 
 /// Builds an empty chunk of that file's remittance texts.
 fn empty_remittance_chunk(subject: RequestTargets) -> wire::TextsPiece {
-    wire::TextsPiece { key: records::halves(subject.file()), ..wire::TextsPiece::default() }
+    wire::TextsPiece { key: records::u128_to_wire(subject.file()), ..wire::TextsPiece::default() }
 }
 
 /// The total amount of [`pending_file`].
@@ -75,7 +75,9 @@ async fn file_call(client: &Client, operation: Operation, subject: RequestTarget
         Op::CancelFile => client.batch(&BatchOrder::Cancel { key: subject.file(), by }).await,
         Op::ReportFile => {
             let progress = BatchProgress::default();
-            client.batch(&BatchOrder::Report { key: subject.file(), progress, next: Next::GoesOn }).await
+            client
+                .batch(&BatchOrder::Report { key: subject.file(), progress, next: BatchNextStep::GoesOn })
+                .await
         }
         Op::EnterStanding => {
             let name = || "standing instructions".to_owned();

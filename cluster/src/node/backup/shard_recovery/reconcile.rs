@@ -93,7 +93,7 @@ pub(super) fn directory_update_commands(
     let products =
         now.products.iter().take(shard.registered_product_count).skip(before.registered_product_count);
     for body in products.filter_map(|product| HEXLOWER.decode(product.command.as_bytes()).ok()) {
-        let kind = if AgreementCommand::is_one(&body) {
+        let kind = if AgreementCommand::is_agreement_command(&body) {
             crate::shard::kind::AGREEMENTS
         } else {
             crate::shard::kind::LOANS

@@ -510,7 +510,7 @@ fn ledger_initiated_payments_need_no_role() {
         credit_account_id: AccountId::new(2),
         amount: Amount::new(5),
         ledger: LedgerCode::new(156),
-        code: Code::new(fen_book::receivables::DUE_CODE),
+        code: Code::new(fen_book::receivables::CLAIM_DUE_PAYMENT_CODE),
         ..Transfer::default()
     };
     assert!(

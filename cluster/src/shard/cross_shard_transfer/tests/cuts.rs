@@ -17,7 +17,7 @@ fn payer_and_payee_amounts(
     (at_payer, clock): (InFlightTransfer, u64),
 ) -> [u128; 4] {
     let at_payee = environment.shard_books(2).with_payee_amounts(&at_payer, clock).unwrap();
-    [at_payer.pending, at_payer.posted, at_payee.pending, at_payee.posted].map(records::wide)
+    [at_payer.pending, at_payer.posted, at_payee.pending, at_payee.posted].map(records::u128_from_wire)
 }
 
 #[test]

@@ -82,7 +82,7 @@ fn no_transfer_can_exhaust_a_clearing_account() {
 #[test]
 fn large_transfer_from_before_the_upgrade_completes_and_can_be_retried() {
     let mut environment = CrossShardFixture::new();
-    (1..=SHARD_COUNT).for_each(|shard| environment.set_behaviour(shard, Behaviour::FIFTH));
+    (1..=SHARD_COUNT).for_each(|shard| environment.set_behaviour_version(shard, Behaviour::FIFTH));
     let large = sample_transfer(
         50,
         open_unconstrained_account(&mut environment),
@@ -91,7 +91,7 @@ fn large_transfer_from_before_the_upgrade_completes_and_can_be_retried() {
     );
     let marked = [steps::mark_cross_shard(&large, 2)];
     assert_eq!(environment.reserve_on_source(1, &marked), [(Status::Created, EventDisposition::InFlight)]);
-    (1..=SHARD_COUNT).for_each(|shard| environment.set_behaviour(shard, Behaviour::NEWEST));
+    (1..=SHARD_COUNT).for_each(|shard| environment.set_behaviour_version(shard, Behaviour::NEWEST));
     assert_eq!(
         environment.reserve_on_source(1, &marked),
         [(Status::Exists, EventDisposition::AlreadyInFlight)]

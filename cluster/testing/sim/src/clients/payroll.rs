@@ -8,7 +8,7 @@ use super::{CNY_LEDGER, GatewayCalls, SimClient, SubmittedTransfer, lock_ignorin
 use crate::sim_cluster::first_day;
 use fen_api::{batches, records, wire};
 use fen_book::payment_files::{
-    BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, Instructions, Which,
+    BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, InstructionFilter, Instructions,
 };
 use fen_book::{
     Account, AccountId, Amount, BusinessDate, CreateTransferStatus, Outcome, Timestamp, Transfer,
@@ -129,7 +129,7 @@ impl PaymentLedger for PayrollChannel {
             }
         }))
     }
-    fn standing_instructions(&self, _which: Which) -> Result<Instructions, LedgerError> {
+    fn standing_instructions(&self, _which: InstructionFilter) -> Result<Instructions, LedgerError> {
         mismatched_response()
     }
     fn execution_timestamps(&self, _ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
@@ -326,7 +326,8 @@ impl PayrollClient {
     }
 
     async fn fetch_business_date(&mut self) -> Option<BusinessDate> {
-        let request = wire::BatchQuery { after: records::halves(u128::MAX), ..wire::BatchQuery::default() };
+        let request =
+            wire::BatchQuery { after: records::u128_to_wire(u128::MAX), ..wire::BatchQuery::default() };
         let list = self
             .client
             .call_with_retry(|endpoint| {
@@ -338,7 +339,7 @@ impl PayrollClient {
     }
 
     async fn registry(&mut self, command: &BatchOrder) -> BatchReply {
-        let message = batches::order_message(command);
+        let message = batches::encode_batch_command(command);
         let reply = self
             .client
             .call_with_retry(|endpoint| {

@@ -11,7 +11,9 @@ use fen_api::{records, replies, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::purpose::rule::SpendingRule;
-use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+use fen_book::receivables::order::{
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+};
 use fen_book::receivables::status::ReceivableStatus;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, Code, CreateTransferStatus, LedgerCode, Transfer,
@@ -266,7 +268,7 @@ impl TradeFinanceClient {
         let due_on = Day::from_number(self.lender.business_date.get() + days).unwrap_or(Day::MAX);
         let amount = Amount::new(u128::from(client.rng.between(1, 3_000)));
         let penalty_rate = if client.rng.chance(500_000) { 180_000 } else { 0 };
-        let late_terms = LateTerms { penalty_rate, product_id: 0 };
+        let late_terms = LatePaymentTerms { penalty_rate, product_id: 0 };
         let is_elsewhere = client.rng.chance(500_000);
         let operation =
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late: late_terms };
@@ -293,7 +295,7 @@ impl TradeFinanceClient {
             let factor = self.account(0);
             let client = &mut self.lender.client;
             let amount = client.rng.between(1, amount + amount / 8);
-            let assignment = Passing {
+            let assignment = ReceivableAssignment {
                 id: client.next_id().get(),
                 from: if client.rng.chance(50_000) { other_firm } else { holder },
                 to: if client.rng.chance(300_000) { factor } else { to },

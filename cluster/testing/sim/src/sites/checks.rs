@@ -131,7 +131,7 @@ impl TwoSiteRun {
         ids: impl Iterator<Item = TransferId>,
     ) -> Result<Vec<wire::FoundTransfer>, String> {
         let request =
-            wire::Ids { ids: ids.map(|id| records::halves(id.get()).unwrap_or_default()).collect() };
+            wire::Ids { ids: ids.map(|id| records::u128_to_wire(id.get()).unwrap_or_default()).collect() };
         let started = Instant::now();
         while started.elapsed() < FAILOVER_TIMEOUT {
             if let Some(endpoint) = self.client_context.random_endpoint(&mut self.rng)

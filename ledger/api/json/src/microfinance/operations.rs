@@ -89,7 +89,7 @@ fn parse_takings_loan_terms(fields: &ObjectFields) -> Result<TakingsTerms, Field
             .field_error("must be at least 1, and cannot be combined with minimum"));
     }
     let terms = divisor.map_or(terms, |divisor| terms.with_minimum_payment_divisor(divisor));
-    match terms.first_contradiction() {
+    match terms.first_validation_error() {
         Some(MicrofinanceStatus::YearlyTakingsOutOfRange) if terms.yearly_takings.get() <= MONEY_MAX => {
             let reason = "conflicts with amount and share: repayment would take more than 30,000 days";
             Err(fields.path_of("yearly_takings").field_error(reason))

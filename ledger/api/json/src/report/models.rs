@@ -3,7 +3,7 @@
 
 use crate::responses::{MinorUnits, ToResponse as _, responses};
 use data_encoding::HEXLOWER;
-use fen_book::decision::performance::{LoansOfModel, ModelPerformance, MonthOfModel};
+use fen_book::decision::performance::{ModelLoanTotals, ModelMonthlyDecisions, ModelPerformance};
 use fen_book::decision::{Score, ScoreScale};
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ responses! {
     }
 
     /// A model's decisions in one month.
-    struct MonthReport of |stats: &MonthOfModel| {
+    struct MonthReport of |stats: &ModelMonthlyDecisions| {
         /// In the form 2026-03.
         month: String = String::new(),
         approved: u64,
@@ -55,7 +55,7 @@ responses! {
     }
 
     /// Totals of a set of loans and of the bad loans among them.
-    struct LoansReport: Copy, Default of |loans: &LoansOfModel| {
+    struct LoansReport: Copy, Default of |loans: &ModelLoanTotals| {
         loans: u64,
         drawn: MinorUnits,
         /// The number of loans that are non-performing or written off.
@@ -92,7 +92,7 @@ impl MonthReport {
 
 impl From<&ModelPerformance> for ModelReport {
     fn from(model: &ModelPerformance) -> Self {
-        let month = |((year, month), stats): (&(i32, u32), &MonthOfModel)| MonthReport {
+        let month = |((year, month), stats): (&(i32, u32), &ModelMonthlyDecisions)| MonthReport {
             month: format!("{year}-{month:02}"),
             ..stats.to_response()
         };

@@ -5,7 +5,7 @@ use crate::reply::to_json;
 use crate::responses::{Date, Id, MinorUnits, ToResponse as _, responses};
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
-use fen_book::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice, Vintage};
+use fen_book::loan::portfolio::{AGEING_BUCKETS, Portfolio, ProductPortfolio, Slice, Vintage};
 use std::collections::BTreeMap;
 
 responses! {
@@ -85,7 +85,7 @@ fn loan_totals_by_name<'a>(
 }
 
 fn ageing_responses(slices: &[Slice]) -> Vec<AgeingResponse> {
-    let names = AGEING.iter().map(|(name, _)| (*name).to_owned());
+    let names = AGEING_BUCKETS.iter().map(|(name, _)| (*name).to_owned());
     names
         .zip(slices)
         .map(|(days_past_due, part)| AgeingResponse { days_past_due, slice: part.into() })

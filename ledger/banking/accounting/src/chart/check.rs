@@ -6,7 +6,7 @@ use crate::balances::{ChartMappingKey, MappingKeyBalance};
 use crate::internal;
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::loan::codes::CONTROL_CODE;
-use fen_book::loan::control::product_bits;
+use fen_book::loan::control::control_account_product_bits;
 use std::collections::BTreeMap;
 
 /// A balance source in the ledger that the chart does not map.
@@ -87,7 +87,10 @@ impl Chart {
     pub fn unknown_products(&self, ledger_products: &[u64]) -> Vec<String> {
         let mut unknown = Vec::new();
         for account in &self.accounts {
-            for product in account.products.iter().filter(|id| !ledger_products.contains(&product_bits(**id)))
+            for product in account
+                .products
+                .iter()
+                .filter(|id| !ledger_products.contains(&control_account_product_bits(**id)))
             {
                 let line = account.line;
                 unknown.push(format!(

@@ -52,7 +52,7 @@ impl UnpairedLegs {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::clearing::{arriving, clearing_account, sent};
+    use fen_book::clearing::{clearing_account, incoming_leg, outgoing_reservation};
     use fen_book::{Amount, LedgerCode};
 
     #[test]
@@ -70,10 +70,10 @@ mod tests {
             |pending_id| Transfer { pending_id, flags: TransferFlags::POST_PENDING_TRANSFER, ..payment(9) };
         let reservation = TransferId::new(3);
         let records = [
-            arriving(&payment(1), clearing),
+            incoming_leg(&payment(1), clearing),
             Transfer { credit_account_id: clearing, ..post(reservation) },
-            arriving(&payment(2), clearing),
-            sent(&payment(1), clearing),
+            incoming_leg(&payment(2), clearing),
+            outgoing_reservation(&payment(1), clearing),
             Transfer { debit_account_id: clearing, ..post(step_id(reservation, Step::Leg)) },
         ];
         let mut legs = UnpairedLegs::default();

@@ -247,7 +247,8 @@ impl<'a> Replay<'a> {
                 // rule. Sales and due dates of receivables also post automatically. Settlements with funders
                 // and others come only from the client.
                 *is_automatic
-                    || (receivables::CODES.contains(&transfer.code.get()) && transfer.user_data_128 != 0)
+                    || (receivables::CLAIM_PAYMENT_CODES.contains(&transfer.code.get())
+                        && transfer.user_data_128 != 0)
                     || (sides.into_iter().any(|account| self.controls.contains(account))
                         && fen_ledger::loan_posting(transfer).is_some())
             };

@@ -6,7 +6,9 @@
 
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::product::{Product, SpecifiedTerms};
-use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, Instruction, Instructions, Which};
+use fen_book::payment_files::{
+    BatchEntry, BatchOrder, BatchReply, Instruction, InstructionFilter, Instructions,
+};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Balances, Book, BusinessDate, Code, Command, LedgerCode,
     Outcome, Prefetch, Reply, Timestamp, Transfer, TransferId,
@@ -70,7 +72,7 @@ impl PaymentLedger for InMemoryLedger {
         Ok(self.0.borrow().batches().iter().cloned().collect())
     }
 
-    fn standing_instructions(&self, which: Which) -> Result<Instructions, LedgerError> {
+    fn standing_instructions(&self, which: InstructionFilter) -> Result<Instructions, LedgerError> {
         Ok(self.0.borrow().batches().standing_instructions().find(which))
     }
 

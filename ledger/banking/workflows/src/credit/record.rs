@@ -12,7 +12,7 @@ use fen_book::agreement::status::AgreementStatus;
 use fen_book::decision::{
     CreditDecision, DecisionCause, DecisionOutcome, Sandbox, Score, ScoreScale, SharedRecord,
 };
-use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData};
 use fen_book::loan::product::{ProductId, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Reply};
@@ -296,11 +296,11 @@ fn disbursement_command(
             periods: decision.periods.and_then(|periods| u16::try_from(periods).ok()),
             ..SpecifiedTerms::default()
         },
-        facts: Facts {
+        facts: OriginationData {
             decision: decision_id,
             score: u32::try_from(decision.score.get() / unit).unwrap_or_default(),
             is_first_time_borrower: case.first_time_borrower.unwrap_or_default(),
-            ..Facts::default()
+            ..OriginationData::default()
         },
     };
     let act = LoanAction::Disburse(Box::new(opening));

@@ -1,7 +1,7 @@
 //! Standing instructions: creation, cancellation, execution on their due dates, and their remittance texts.
 
 use super::{EraseRemittanceTextsResult, LoadedRules, PaymentFiles, PaymentFilesError};
-use fen_book::payment_files::{BatchOrder, BatchStatus, Instructions, Which};
+use fen_book::payment_files::{BatchOrder, BatchStatus, InstructionFilter, Instructions};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ledger::PaymentLedger as _;
 use fen_payments::run::RunError;
@@ -47,7 +47,7 @@ impl PaymentFiles<'_> {
     /// # Errors
     /// Returns an error if the ledger request fails.
     pub fn list_standing_instructions(&self) -> Result<Instructions, PaymentFilesError> {
-        Ok(self.books.standing_instructions(Which::All)?)
+        Ok(self.books.standing_instructions(InstructionFilter::All)?)
     }
 
     /// Cancels an instruction.

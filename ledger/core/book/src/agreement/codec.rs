@@ -8,9 +8,9 @@ use crate::purpose::rule::{PAYEES_MAX, SpendingRule};
 use crate::quantity::{AccountId, Amount, Code, LedgerCode};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding,
-    Counting, DepositTerms, Early, EarlyWay, HeldRate, InterestRounding, IntroductoryRates, MaturedOn,
-    Minimum, MinimumBy, Overdraft, Posting, PostingEvery, RateChange, RoundedEach, RoundingUnit, Term, Tier,
-    TierRule, Withholding,
+    DepositDayCount, DepositTerms, EarlyWay, EarlyWithdrawalTerms, HeldRate, InterestRounding,
+    IntroductoryRates, MaturedOn, MinimumBalance, MinimumBy, Overdraft, Posting, PostingEvery, RateChange,
+    RoundedEach, RoundingUnit, Term, Tier, TierRule, Withholding,
 };
 use fen_terms::{DayCount, Money, Percent, RoundingMode};
 
@@ -52,10 +52,10 @@ impl FieldWriter {
         });
     }
 
-    fn day_count_rule(&mut self, day_count_rule: Counting) {
+    fn day_count_rule(&mut self, day_count_rule: DepositDayCount) {
         match day_count_rule {
-            Counting::Months => self.u8(0),
-            Counting::Days(count) => self.u8(count.number()),
+            DepositDayCount::Months => self.u8(0),
+            DepositDayCount::Days(count) => self.u8(count.number()),
         }
     }
 
@@ -188,10 +188,10 @@ impl FieldReader<'_> {
         })
     }
 
-    fn day_count_rule(&mut self) -> Option<Counting> {
+    fn day_count_rule(&mut self) -> Option<DepositDayCount> {
         match self.u8()? {
-            0 => Some(Counting::Months),
-            number => DayCount::from_number(number).map(Counting::Days),
+            0 => Some(DepositDayCount::Months),
+            number => DayCount::from_number(number).map(DepositDayCount::Days),
         }
     }
 
@@ -213,8 +213,8 @@ impl FieldReader<'_> {
         if self.flag()? { self.day().map(Term::MaturesOn) } else { self.u16().map(Term::Months) }
     }
 
-    fn early_withdrawal(&mut self) -> Option<Early> {
-        Some(Early {
+    fn early_withdrawal(&mut self) -> Option<EarlyWithdrawalTerms> {
+        Some(EarlyWithdrawalTerms {
             way: self.early_way()?,
             annual_rate: self.optional(Self::annual_rate)?,
             less: self.annual_rate()?,
@@ -233,7 +233,7 @@ impl FieldReader<'_> {
             change_rule: self.change_rule()?,
             balance: self.balance_rule()?,
             minimum: self.optional(|reader| {
-                Some(Minimum { amount: reader.deposit_money()?, by: reader.minimum_by()? })
+                Some(MinimumBalance { amount: reader.deposit_money()?, by: reader.minimum_by()? })
             })?,
             day_count: self.day_count_rule()?,
             compounding: self.compounding()?,

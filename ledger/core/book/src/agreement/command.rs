@@ -24,7 +24,7 @@ use crate::receivables::order::{ReceivableAction, ReceivableOrder};
 use fen_terms::Day;
 
 /// Maximum number of operations in one command.
-pub const AGREEMENT_ORDERS_MAX: usize = 1_024;
+pub const AGREEMENT_OPERATIONS_MAX: usize = 1_024;
 
 /// Number of timestamps reserved for a product or an operation: one for each account or transfer that it can
 /// create.
@@ -265,7 +265,7 @@ impl AgreementCommand {
     }
 
     /// Returns whether `body` starts with the kind byte of an agreement command.
-    pub fn is_one(body: &[u8]) -> bool {
+    pub fn is_agreement_command(body: &[u8]) -> bool {
         let kinds = [
             KIND_PUT_DEPOSIT_PRODUCT,
             KIND_AGREEMENT_OPERATIONS,
@@ -291,7 +291,7 @@ impl AgreementCommand {
     pub fn encoding_rejection(&self) -> Option<AgreementStatus> {
         let Self::PutProduct(product) = self else { return None };
         let round_trips = Self::decode(&self.encode()).is_ok_and(|command| command == *self);
-        if round_trips { None } else { product.first_contradiction() }
+        if round_trips { None } else { product.first_validation_error() }
     }
 
     /// Decodes a command.
@@ -322,12 +322,12 @@ impl AgreementCommand {
                 Self::PutProduct(Box::new(product))
             }
             (kind @ (KIND_AGREEMENT_OPERATIONS | KIND_MICROFINANCE), count) => {
-                let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_ORDERS_MAX)?;
+                let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_OPERATIONS_MAX)?;
                 let operations = (0..count).map(|_| reader.agreement()).collect::<Option<Vec<_>>>();
                 Self::Orders(operations.filter(|operations| command_kind_byte(operations) == kind)?)
             }
             (KIND_LOANS_WITH_DECISIONS, count) => {
-                let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_ORDERS_MAX)?;
+                let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_OPERATIONS_MAX)?;
                 Self::Lend((0..count).map(|_| reader.decided_loan()).collect::<Option<_>>()?)
             }
             _ => return None,
@@ -337,7 +337,7 @@ impl AgreementCommand {
 
     /// Returns the client-assigned id of an operation that has its own history record because it names no
     /// transfer: the confirmation of a receivable, the assignment of a part of one, or a credit decision.
-    pub fn order_id(&self) -> Option<u128> {
+    pub fn command_id(&self) -> Option<u128> {
         let Self::Orders(operations) = self else { return None };
         let action = &operations.first()?.act;
         if let AgreementAction::Decide(decision) = action {
@@ -538,7 +538,7 @@ impl FieldReader<'_> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::AgreementAction as AgreementAct;
+pub use self::{AGREEMENT_OPERATIONS_MAX as AGREEMENT_ORDERS_MAX, AgreementAction as AgreementAct};
 
 impl DecidedLoan {
     /// Returns the borrower's account.

@@ -147,7 +147,7 @@ named! {
 
 impl DepositProduct {
     /// Returns the first validation rule that the product violates, independently of ledger state.
-    pub fn first_contradiction(&self) -> Option<AgreementStatus> {
+    pub fn first_validation_error(&self) -> Option<AgreementStatus> {
         use AgreementStatus as Status;
         if self.id == 0 {
             return Some(Status::IdMustNotBeZero);

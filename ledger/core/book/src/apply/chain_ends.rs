@@ -77,7 +77,7 @@ impl Book {
         let Some(pending) = self.pendings.get(event.pending_id) else {
             return vec![make_transfer(event.pending_id, 0, event.flags)];
         };
-        let pendings: Vec<&Pending> = self.pendings.of_chain(pending.chain).collect();
+        let pendings: Vec<&Pending> = self.pendings.in_linked_chain(pending.chain).collect();
         let last = pendings.len().saturating_sub(1);
         let flags = |index| if index == last { event.flags } else { event.flags.with(TransferFlags::LINKED) };
         let numbered = pendings.iter().enumerate().zip(0u128..);

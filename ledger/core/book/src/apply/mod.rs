@@ -80,7 +80,7 @@ impl Book {
             }
             Command::Batch(body) => Reply::Batch(self.apply_payment_file_command(body, timestamp)),
             Command::Behave(version) => {
-                self.set_behaviour(**version);
+                self.set_behaviour_version(**version);
                 Reply::Done
             }
             Command::Caller(name) => {

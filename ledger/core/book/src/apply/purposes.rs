@@ -10,7 +10,7 @@ use crate::day_end_item::DayEndItem;
 use crate::loan::register::customer_id_of;
 use crate::prefetch::Prefetch;
 use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
-use crate::purpose::register::{AccountRestrictions, HOLDS_MAX, Held, SpendingRuleRemainderPayment};
+use crate::purpose::register::{AccountHold, AccountRestrictions, HOLDS_MAX, SpendingRuleRemainderPayment};
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
 use crate::spending_change::SpendingChange;
@@ -45,7 +45,7 @@ impl Book {
             // An account that moved to another shard in a split is paid there.
             let local_slot = self.accounts.slot_of(account);
             let remainder_slot =
-                if resets_spending { self.accounts.any_slot_of(account) } else { local_slot };
+                if resets_spending { self.accounts.slot_including_unserved(account) } else { local_slot };
             account != account_id
                 && remainder_slot
                     .is_some_and(|remainder_slot| self.accounts.get(remainder_slot).ledger == ledger)
@@ -105,7 +105,9 @@ impl Book {
         }
         self.update_account_restrictions(slot, |agreements| {
             let released_by = released_by.to_vec();
-            agreements.holds.insert(reference, Held { amount, released_by, approvals: BTreeMap::new() });
+            agreements
+                .holds
+                .insert(reference, AccountHold { amount, released_by, approvals: BTreeMap::new() });
         });
         Status::Created
     }

@@ -2,7 +2,7 @@
 
 use super::order::{CreditDecision, DecisionCause, DecisionOutcome, Sandbox, SharedRecord};
 use super::score::{Score, ScoreScale};
-use super::{Hash, SHARED_MAX};
+use super::{Hash, SHARED_RECORDS_MAX};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::quantity::{Amount, LedgerCode};
 
@@ -67,7 +67,7 @@ impl FieldReader<'_> {
             limit: Amount::new(self.u128()?),
             annual_rate: self.optional(Self::percent)?,
             periods: self.optional(Self::u32)?,
-            shared: self.list(SHARED_MAX, |reader| {
+            shared: self.list(SHARED_RECORDS_MAX, |reader| {
                 Some(SharedRecord { consent: reader.u128()?, record: reader.read_hash()? })
             })?,
             sandbox: self.optional(|reader| {

@@ -6,7 +6,7 @@
 //!
 //! **Invariants.** A case is decided once: its id returns `exists` from then on. A withdrawn consent covers
 //! no later decision. A model on trial approves no more than its [`Sandbox`] allows. **Limits.**
-//! [`FILES_MAX`] models and as many policies. A decision uses 128 bytes of memory and about a kilobyte of
+//! [`MODELS_OR_POLICIES_MAX`] models and as many policies. A decision uses 128 bytes of memory and about a kilobyte of
 //! history.
 
 mod codec;
@@ -22,6 +22,10 @@ pub use score::{Score, ScoreScale};
 pub type Hash = [u8; 32];
 
 /// The maximum number of models, and of policies, in one book.
-pub const FILES_MAX: usize = 65_536;
+pub const MODELS_OR_POLICIES_MAX: usize = 65_536;
 /// The maximum number of signed records used in one decision.
-pub const SHARED_MAX: usize = 32;
+pub const SHARED_RECORDS_MAX: usize = 32;
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{MODELS_OR_POLICIES_MAX as FILES_MAX, SHARED_RECORDS_MAX as SHARED_MAX};

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 /// A model's decisions in one month.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct MonthOfModel {
+pub struct ModelMonthlyDecisions {
     /// The number of applications approved.
     pub approved: u64,
     /// The number of applications referred for manual review.
@@ -29,7 +29,7 @@ pub struct MonthOfModel {
 
 /// Totals of the loans disbursed on a model's decisions.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct LoansOfModel {
+pub struct ModelLoanTotals {
     /// The number of loans.
     pub loans: u64,
     /// The total amount drawn.
@@ -50,14 +50,14 @@ pub struct ModelPerformance {
     /// The scale of the model's scores.
     pub scale: ScoreScale,
     /// Decisions by year and month.
-    pub months: BTreeMap<(i32, u32), MonthOfModel>,
+    pub months: BTreeMap<(i32, u32), ModelMonthlyDecisions>,
     /// Loans by score band.
-    pub bands: BTreeMap<i64, LoansOfModel>,
+    pub bands: BTreeMap<i64, ModelLoanTotals>,
     /// The subset of loans made to first-time borrowers.
-    pub first_time: LoansOfModel,
+    pub first_time: ModelLoanTotals,
 }
 
-impl LoansOfModel {
+impl ModelLoanTotals {
     fn add_loan(&mut self, loan: &LoanOutcome) {
         self.loans = self.loans.saturating_add(1);
         self.drawn += loan.drawn;
@@ -79,7 +79,7 @@ impl Decisions {
                 scale: model.scale,
                 months: BTreeMap::new(),
                 bands: BTreeMap::new(),
-                first_time: LoansOfModel::default(),
+                first_time: ModelLoanTotals::default(),
             })
             .collect();
         for record in self.records.values().filter(DecisionRecord::is_served) {
@@ -112,3 +112,7 @@ impl Decisions {
         models
     }
 }
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{ModelLoanTotals as LoansOfModel, ModelMonthlyDecisions as MonthOfModel};

@@ -7,7 +7,7 @@
 
 use super::order::{CreditDecision, DecisionCause, DecisionOutcome};
 use super::score::{Score, ScoreScale};
-use super::{FILES_MAX, Hash};
+use super::{Hash, MODELS_OR_POLICIES_MAX};
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::RestoreError;
@@ -237,8 +237,9 @@ impl Decisions {
 
     /// Returns whether there is capacity for the decision's model and policy.
     pub(crate) fn has_capacity(&self, decision: &CreditDecision) -> bool {
-        (self.model_for_decision(decision).is_some() || self.models.len() < FILES_MAX)
-            && (self.policy_indices.contains_key(&decision.policy) || self.policies.len() < FILES_MAX)
+        (self.model_for_decision(decision).is_some() || self.models.len() < MODELS_OR_POLICIES_MAX)
+            && (self.policy_indices.contains_key(&decision.policy)
+                || self.policies.len() < MODELS_OR_POLICIES_MAX)
     }
 
     /// Records a decision that passed validation in the planning step.

@@ -15,7 +15,7 @@
 
 mod daily;
 
-use fen_deposits::{Accrued, Shares};
+use fen_deposits::{Accrued, BalancesByTier};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -30,7 +30,7 @@ const STANDARD_RATES_KEY: i32 = i32::MIN;
 #[derive(Default)]
 pub(crate) struct AccrualGroup {
     /// The total balance of the group's deposits, by rate tier.
-    pub(crate) shares: Shares,
+    pub(crate) shares: BalancesByTier,
     pub(crate) earned: Accrued,
     /// Every deposit that has been in the group, if the group ends with the introductory period.
     pub(crate) members: Vec<u32>,
@@ -80,7 +80,13 @@ impl DepositAccruals {
     }
 
     /// Adds a deposit to the totals under `key`.
-    pub(crate) fn add_deposit(&mut self, index: u32, key: AccrualKey, earned: &Accrued, shares: &Shares) {
+    pub(crate) fn add_deposit(
+        &mut self,
+        index: u32,
+        key: AccrualKey,
+        earned: &Accrued,
+        shares: &BalancesByTier,
+    ) {
         let totals = self.groups.entry(key).or_default();
         totals.earned.add(earned, true);
         totals.shares.add(shares, true);

@@ -9,7 +9,7 @@ use super::overdrafts::PastOverdrafts;
 use super::product::{DepositProduct, OverdrawnDays};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::quantity::{Timestamp, TransferId};
-use fen_deposits::TakenBack;
+use fen_deposits::ReversedPayment;
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +33,7 @@ pub(crate) struct DepositDetails {
     payment_counts: BTreeMap<(u32, i32), u16>,
     /// Reversed payments, by deposit and payment, for deposits whose withdrawals use non-earning interest
     /// first.
-    reversals: BTreeMap<(u32, u128), TakenBack>,
+    reversals: BTreeMap<(u32, u128), ReversedPayment>,
     /// The timestamp of the original payment to a deposit, by the id of its reversal in flight to another
     /// shard.
     returns_in_flight: BTreeMap<TransferId, Timestamp>,
@@ -121,13 +121,13 @@ impl DepositDetails {
     }
 
     /// Returns the reversed payments of a deposit that are still retained.
-    pub(super) fn reversals_of(&self, index: u32) -> Vec<(u128, TakenBack)> {
+    pub(super) fn reversals_of(&self, index: u32) -> Vec<(u128, ReversedPayment)> {
         let entries = self.reversals.range((index, 0)..=(index, u128::MAX));
         entries.map(|((_, payment), reversal)| (*payment, *reversal)).collect()
     }
 
     /// Replaces the reversed payments of a deposit.
-    pub(super) fn set_reversals(&mut self, index: u32, reversals: &[(u128, TakenBack)]) {
+    pub(super) fn set_reversals(&mut self, index: u32, reversals: &[(u128, ReversedPayment)]) {
         for (payment, _) in self.reversals_of(index) {
             self.reversals.remove(&(index, payment));
         }
@@ -221,7 +221,7 @@ impl DepositDetails {
         self.reversals = reader.map(|reader| {
             let key = (reader.u32()?, reader.u128()?);
             let (paid_on, back_on) = (reader.day()?, reader.day()?);
-            Some((key, TakenBack { paid_on, back_on, amount: reader.u128()?.cast_signed() }))
+            Some((key, ReversedPayment { paid_on, back_on, amount: reader.u128()?.cast_signed() }))
         })?;
         self.returns_in_flight =
             reader.map(|reader| Some((TransferId::new(reader.u128()?), Timestamp::new(reader.u64()?))))?;

@@ -17,7 +17,7 @@
 mod register;
 
 use crate::codec::FieldReader;
-use fen_deposits::{Movement, TakenBack};
+use fen_deposits::{Movement, ReversedPayment};
 use fen_terms::Day;
 use std::collections::BTreeSet;
 
@@ -44,7 +44,7 @@ pub(crate) struct NonEarningInterestState {
     /// The part of the opening balance that does not earn interest.
     pub(super) non_earning_interest: i128,
     /// Reversed payments with their ids.
-    pub(super) reversals: Vec<(u128, TakenBack)>,
+    pub(super) reversals: Vec<(u128, ReversedPayment)>,
 }
 
 /// The effect of changing value dates.
@@ -53,7 +53,7 @@ pub(crate) struct ValueDateChange {
     /// The adjustment to the net movement of each affected day.
     pub(crate) net_movement: Vec<(Day, i128)>,
     /// The reversed payments with their new value dates.
-    pub(crate) reversals: Vec<(u128, TakenBack)>,
+    pub(crate) reversals: Vec<(u128, ReversedPayment)>,
 }
 
 /// Returns the part of a day's net outflow that is drawn from non-earning interest.
@@ -77,7 +77,7 @@ fn cumulative_interest_drawn(days: &[DailyNetMovement]) -> (Vec<(Day, i128)>, i1
 /// was reversed later still counted.
 fn interest_drawn_before_reversals(
     days: &[DailyNetMovement],
-    reversals: &[(u128, TakenBack)],
+    reversals: &[(u128, ReversedPayment)],
 ) -> Vec<(Day, i128)> {
     let ends: BTreeSet<Day> = reversals.iter().map(|(_, reversal)| reversal.since()).collect();
     let (mut sums, mut from) = (Vec::new(), Day::MIN);
@@ -232,7 +232,12 @@ impl NonEarningInterestState {
     }
 
     /// Returns the state after a payment is reversed today, as if it had never been made.
-    pub(crate) fn with_payment_reversed(&self, balance: i128, payment: u128, reversal: TakenBack) -> Self {
+    pub(crate) fn with_payment_reversed(
+        &self,
+        balance: i128,
+        payment: u128,
+        reversal: ReversedPayment,
+    ) -> Self {
         let net_movement =
             vec![(self.on, reversal.amount), (reversal.paid_on, reversal.amount.saturating_neg())];
         let mut reversals = self.reversals.clone();
@@ -261,7 +266,7 @@ impl NonEarningInterestState {
         if to <= today {
             let (paid_on, back_on) =
                 if is_reversal { (reversal.paid_on, to) } else { (to, reversal.back_on) };
-            reversals[position].1 = TakenBack { paid_on, back_on, ..reversal };
+            reversals[position].1 = ReversedPayment { paid_on, back_on, ..reversal };
             return ValueDateChange { net_movement: Vec::new(), reversals };
         }
         // Either the payment or its reversal is future-valued, so the other counts on its own.
@@ -281,7 +286,7 @@ impl NonEarningInterestState {
     }
 
     /// Returns the reversed payments.
-    pub(crate) fn reversals(&self) -> Vec<TakenBack> {
+    pub(crate) fn reversals(&self) -> Vec<ReversedPayment> {
         self.reversals.iter().map(|(_, reversal)| *reversal).collect()
     }
 
@@ -380,7 +385,7 @@ mod tests {
         paid.advance_to_day(day_of_2026(72), 9_900);
         assert_eq!(paid.non_earning_amount(9_850), 0, "a further 50 included no interest");
         paid.advance_to_day(day_of_2026(75), 9_850);
-        let reversals = TakenBack { paid_on: day_of_2026(70), back_on: day_of_2026(75), amount: -300 };
+        let reversals = ReversedPayment { paid_on: day_of_2026(70), back_on: day_of_2026(75), amount: -300 };
         let mut paid = paid.with_payment_reversed(10_150, 7, reversals);
         assert_eq!(paid.non_earning_amount(10_150), 150, "as if only the 50 had been withdrawn");
         assert_eq!(

@@ -3,7 +3,9 @@
 
 use crate::behaviour::Behaviour;
 use crate::book::Book;
-use crate::callers::{CALLER_RECORD_INTERVAL, CallerTrackingState, NAME_MAX, RecordedCallers, caller_before};
+use crate::callers::{
+    CALLER_NAME_BYTES_MAX, CALLER_RECORD_INTERVAL, CallerTrackingState, RecordedCallers, caller_before,
+};
 use crate::non_money::CALLER_CODE;
 use crate::quantity::{RecordNumber, Timestamp};
 
@@ -11,10 +13,10 @@ use crate::quantity::{RecordNumber, Timestamp};
 const CALLERS_RECORDED_SINCE: Behaviour = Behaviour::SECOND;
 
 impl Book {
-    /// Sets the caller of subsequent commands. Names longer than [`NAME_MAX`] bytes are truncated when they
-    /// are appended to the log.
+    /// Sets the caller of subsequent commands. Names longer than [`CALLER_NAME_BYTES_MAX`] bytes are truncated when
+    /// they are appended to the log.
     pub fn set_caller(&mut self, name: &str) {
-        assert!(name.len() <= NAME_MAX, "the log only accepts names within the length limit");
+        assert!(name.len() <= CALLER_NAME_BYTES_MAX, "the log only accepts names within the length limit");
         if self.callers.current != name {
             name.clone_into(&mut self.callers.current);
         }

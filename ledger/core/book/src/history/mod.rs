@@ -181,7 +181,7 @@ impl Book {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::non_money::last_in;
+    use crate::non_money::trailing_non_money_record;
 
     #[test]
     fn new_day_records_the_closed_day() {
@@ -189,7 +189,7 @@ mod tests {
         let day = |number| Day::from_number(number).unwrap();
         book.begin_business_date(day(20_001), Timestamp::new(7));
         book.begin_business_date(day(20_001), Timestamp::new(9));
-        let record = last_in(&book.tail().open_chunk().records).unwrap();
+        let record = trailing_non_money_record(&book.tail().open_chunk().records).unwrap();
         assert_eq!((record.day, record.stamp), (BusinessDate::new(20_001), Timestamp::new(7)));
         let closed = LoanCommand::DayEnd { through: BusinessDate::new(20_000), loans_max: 0 };
         assert_eq!(LoanCommand::decode(&record.body), Ok(closed));

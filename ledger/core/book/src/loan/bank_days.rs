@@ -12,7 +12,8 @@
 
 use crate::quantity::{BusinessDate, NANOSECONDS_PER_SECOND, Timestamp};
 use crate::transfer::{
-    DUE_CODE, LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE, RECOURSE_CODE, Transfer, VALUE_DATE_USER_DATA_MARKER,
+    CLAIM_DUE_PAYMENT_CODE, LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE, RECOURSE_CODE, Transfer,
+    VALUE_DATE_USER_DATA_MARKER,
 };
 use fen_terms::Day;
 
@@ -43,7 +44,7 @@ pub fn explicit_value_date(record: &Transfer) -> Option<Day> {
     use super::codes::{DAY_END_CODE, EVENT_CODE};
     let is_loan_transfer = (EVENT_CODE..=DAY_END_CODE).contains(&record.code.get());
     let is_late = record.code.get() == LATE_ENTRY_CODE && record.user_data_128 == LATE_ENTRY_REFERENCE;
-    let is_due = matches!(record.code.get(), DUE_CODE | RECOURSE_CODE)
+    let is_due = matches!(record.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE)
         && record.user_data_64 == VALUE_DATE_USER_DATA_MARKER;
     let is_explicit = (is_loan_transfer || is_late || is_due) && record.user_data_32 != 0;
     if is_explicit { Day::from_number(record.user_data_32.cast_signed()) } else { None }
@@ -94,7 +95,7 @@ impl BankDays {
     /// future days. Days before the bank's first are calendar days, except that the last of them ends where
     /// the first business date starts. If the bank has never closed a day, all days are calendar days, and
     /// the current one contains `now`.
-    pub fn close_of(&self, day: Day, now: Timestamp) -> Option<Timestamp> {
+    pub fn closing_timestamp(&self, day: Day, now: Timestamp) -> Option<Timestamp> {
         let next = self.starts.partition_point(|(start_day, _)| *start_day <= day);
         match self.starts.get(next) {
             Some((first, timestamp)) if next == 0 => {
@@ -119,7 +120,7 @@ impl BankDays {
     }
 
     /// Returns a transfer's value date: its explicit one, or otherwise its booking date.
-    pub fn value_day_of(&self, record: &Transfer) -> BusinessDate {
+    pub fn value_date_of(&self, record: &Transfer) -> BusinessDate {
         match explicit_value_date(record) {
             Some(day) => BusinessDate::new(day.number()),
             None => self.day_of(record.timestamp),
@@ -147,16 +148,16 @@ mod tests {
         days.begin_business_day(parse_day("2026-03-03"), Timestamp::new(900));
         days.begin_business_day(parse_day("2026-03-06"), Timestamp::new(400));
         let now = Timestamp::new(1_000);
-        assert_eq!(days.close_of(parse_day("2026-03-02"), now), Some(Timestamp::new(250)));
-        assert_eq!(days.close_of(parse_day("2026-03-03"), now), Some(Timestamp::new(400)));
+        assert_eq!(days.closing_timestamp(parse_day("2026-03-02"), now), Some(Timestamp::new(250)));
+        assert_eq!(days.closing_timestamp(parse_day("2026-03-03"), now), Some(Timestamp::new(400)));
         assert_eq!(
-            days.close_of(parse_day("2026-03-05"), now),
+            days.closing_timestamp(parse_day("2026-03-05"), now),
             Some(Timestamp::new(400)),
             "closed in a single day-end"
         );
-        assert_eq!(days.close_of(parse_day("2026-03-06"), now), None, "today is open");
+        assert_eq!(days.closing_timestamp(parse_day("2026-03-06"), now), None, "today is open");
         assert_eq!(
-            days.close_of(parse_day("2026-03-01"), now),
+            days.closing_timestamp(parse_day("2026-03-01"), now),
             Some(Timestamp::new(100)),
             "before the first day"
         );
@@ -171,7 +172,7 @@ mod tests {
         let before = Timestamp::new(8 * NANOSECONDS_PER_DAY);
         assert_eq!(late.day_of(before).get(), 1, "the day before the first, regardless of the calendar");
         assert_eq!(
-            late.close_of(parse_day("1970-01-02"), now),
+            late.closing_timestamp(parse_day("1970-01-02"), now),
             Some(Timestamp::new(9 * NANOSECONDS_PER_DAY))
         );
     }
@@ -196,10 +197,10 @@ mod tests {
         let days = BankDays::default();
         let now = Timestamp::new(NANOSECONDS_PER_DAY * 3 + 5);
         assert_eq!(
-            days.close_of(parse_day("1970-01-02"), now),
+            days.closing_timestamp(parse_day("1970-01-02"), now),
             Some(Timestamp::new(2 * NANOSECONDS_PER_DAY - 1))
         );
-        assert_eq!(days.close_of(parse_day("1970-01-04"), now), None);
+        assert_eq!(days.closing_timestamp(parse_day("1970-01-04"), now), None);
         assert_eq!(days.day_of(Timestamp::new(2 * NANOSECONDS_PER_DAY - 1)).get(), 1);
     }
 }

@@ -1,7 +1,7 @@
 //! Fees and penalties: how they are charged, billed with a row, and waived.
 
 use super::event::{ChargeKind, EventId};
-use super::lifecycle::{Charged, LoanLifecycle};
+use super::lifecycle::{AppliedCharge, LoanLifecycle};
 use super::money::{Component, Money, Parts};
 use super::row::{Row, RowKind};
 use super::status::LoanStatus;
@@ -47,7 +47,7 @@ impl LoanLifecycle<'_> {
         let Some(row) = self.rows.get_mut(index) else { return };
         row.due[component_of(kind)] += amount;
         let row_key = row.key;
-        self.charges.push(Charged { event, kind, amount, waived: Money::ZERO, due_on, row_key });
+        self.charges.push(AppliedCharge { event, kind, amount, waived: Money::ZERO, due_on, row_key });
     }
 
     /// Adds the charges of the rows with these keys to another row, before those rows are removed.
@@ -146,7 +146,7 @@ impl LoanLifecycle<'_> {
         let row = self.rows.iter().find(|row| row.key == target.row_key)?;
         let scheduled_fee = if target.kind == ChargeKind::Fee { row.fee_planned } else { Money::ZERO };
         let mut paid = (row.paid[component_of(target.kind)] - scheduled_fee).or_zero();
-        let mut peers: Vec<&Charged> = self
+        let mut peers: Vec<&AppliedCharge> = self
             .charges
             .iter()
             .filter(|charged| charged.row_key == target.row_key && charged.kind == target.kind)

@@ -7,7 +7,7 @@ use super::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 use super::event::{ChargeKind, WaivedDebtKind};
 use super::holidays::Roll;
 use super::money::{MONEY_MAX, Money};
-use super::order::{Facts, LoanAction, LoanOrder, Opening, TAG_DISBURSE, TAG_OPEN_CREDIT_LINE};
+use super::order::{LoanAction, LoanOrder, Opening, OriginationData, TAG_DISBURSE, TAG_OPEN_CREDIT_LINE};
 use super::product::{LineKind, SpecifiedTerms};
 use crate::codec::{FieldReader, FieldWriter, choices};
 use crate::quantity::Amount;
@@ -113,7 +113,7 @@ impl FieldWriter {
         self.u128(opening.account_id.get());
         self.amount(opening.amount);
         self.write_specified_terms(&opening.terms);
-        let Facts { decision, model_version, score, region, is_first_time_borrower, collateral } =
+        let OriginationData { decision, model_version, score, region, is_first_time_borrower, collateral } =
             opening.facts;
         self.u128(decision);
         self.u32(model_version);
@@ -174,7 +174,7 @@ impl FieldReader<'_> {
             account_id: self.account()?,
             amount: self.amount()?,
             terms: self.read_specified_terms()?,
-            facts: Facts {
+            facts: OriginationData {
                 decision: self.u128()?,
                 model_version: self.u32()?,
                 score: self.u32()?,

@@ -15,7 +15,7 @@ use crate::outcome::Outcome;
 use crate::quantity::{BusinessDate, TransferId};
 
 /// Maximum number of loan events in one command. A product or a day-end step counts as one.
-pub const ORDERS_MAX: usize = 1_024;
+pub const LOAN_OPERATIONS_MAX: usize = 1_024;
 
 const KIND_PUT_PRODUCT: u8 = 1;
 const KIND_LOAN_OPERATIONS: u8 = 2;
@@ -92,7 +92,7 @@ impl LoanCommand {
     pub fn unencodable_product_status(&self) -> Option<ProductStatus> {
         let Self::PutProduct(product) = self else { return None };
         let fits = Self::decode(&self.encode()).is_ok_and(|command| command == *self);
-        if fits { None } else { product.first_contradiction() }
+        if fits { None } else { product.first_validation_error() }
     }
 
     /// Decodes a command.
@@ -167,7 +167,7 @@ impl<'a> LoanOperationDecoder<'a> {
     pub(crate) fn from_body(body: &'a [u8]) -> Option<Self> {
         let mut reader = FieldReader::new(body);
         let (kind, remaining) = (reader.u8()?, reader.u32()?);
-        (kind == KIND_LOAN_OPERATIONS && usize::try_from(remaining).ok()? <= ORDERS_MAX)
+        (kind == KIND_LOAN_OPERATIONS && usize::try_from(remaining).ok()? <= LOAN_OPERATIONS_MAX)
             .then_some(Self { reader, remaining })
     }
 
@@ -208,4 +208,4 @@ impl Iterator for LoanOperationDecoder<'_> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::TIMESTAMPS_PER_EVENT as STAMPS_PER_EVENT;
+pub use self::{LOAN_OPERATIONS_MAX as ORDERS_MAX, TIMESTAMPS_PER_EVENT as STAMPS_PER_EVENT};

@@ -105,7 +105,7 @@ impl Contract {
                 self.terms.down_payment_of(to_schedule_money(drawn)).map_or(Money::ZERO, from_schedule_money)
             }
         };
-        let fees = self.fees.of_draw(drawn, &self.terms.rounding).min(drawn - principal);
+        let fees = self.fees.fee_withheld_from_draw(drawn, &self.terms.rounding).min(drawn - principal);
         Parts { principal, fees, ..Parts::ZERO }
     }
 }

@@ -87,7 +87,7 @@ impl Role {
 }
 
 /// Returns the part of a control account's id that identifies its product.
-pub fn product_bits(product: ProductId) -> u64 {
+pub fn control_account_product_bits(product: ProductId) -> u64 {
     const HASHED_PRODUCT_ID_BIT: u64 = 1 << 55;
     match u64::try_from(product) {
         Ok(small) if small < HASHED_PRODUCT_ID_BIT => small,
@@ -102,7 +102,7 @@ pub fn product_bits(product: ProductId) -> u64 {
 
 /// Returns the id of a product's control account for a role.
 pub fn control_account(product: ProductId, role: Role) -> AccountId {
-    let lower = (product_bits(product) << 8) | u64::from(role.number());
+    let lower = (control_account_product_bits(product) << 8) | u64::from(role.number());
     AccountId::new(LOW_64_BITS_MASK << 64 | u128::from(lower))
 }
 
@@ -322,6 +322,10 @@ pub(crate) fn match_legs_in_role_order(
     }
 }
 
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::control_account_product_bits as product_bits;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -331,14 +335,18 @@ mod tests {
         let principal = control_account(7, Role::Principal).get();
         assert_eq!(principal >> 64, u128::from(u64::MAX));
         assert_eq!(control_account(7, Role::InterestReceivable).get(), principal + 1);
-        assert_ne!(product_bits(u128::MAX - 1), product_bits(u128::MAX - 2));
-        assert_eq!(product_bits(u128::MAX - 1) >> 55, 1, "hashed ids do not collide with plain ids");
+        assert_ne!(control_account_product_bits(u128::MAX - 1), control_account_product_bits(u128::MAX - 2));
+        assert_eq!(
+            control_account_product_bits(u128::MAX - 1) >> 55,
+            1,
+            "hashed ids do not collide with plain ids"
+        );
         for (index, role) in Role::ALL.iter().enumerate() {
             assert_eq!(usize::from(role.number()), index);
             for product in [1, 7, u128::MAX - 1] {
                 assert_eq!(
                     control_product_bits(control_account(product, *role)),
-                    Some(product_bits(product))
+                    Some(control_account_product_bits(product))
                 );
             }
         }

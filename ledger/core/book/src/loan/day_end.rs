@@ -39,7 +39,7 @@ pub const TIMESTAMPS_PER_CHUNK: usize = CHUNK_LOANS * TIMESTAMPS_PER_WORK_UNIT_M
 
 /// Maximum number of days that one day-end closes. Each day is closed in turn, but a date this far ahead is
 /// taken to be an input error.
-pub const DAYS_AT_ONCE_MAX: i64 = 3_660;
+pub const DAYS_PER_DAY_END_MAX: i64 = 3_660;
 
 /// The reply to one day-end chunk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -56,4 +56,4 @@ pub struct DayEndReply {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::TIMESTAMPS_PER_CHUNK as STAMPS_PER_CHUNK;
+pub use self::{DAYS_PER_DAY_END_MAX as DAYS_AT_ONCE_MAX, TIMESTAMPS_PER_CHUNK as STAMPS_PER_CHUNK};

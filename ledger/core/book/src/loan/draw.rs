@@ -9,7 +9,7 @@ use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::{LoanLifecycle, ScheduleStart};
 use super::money::Money;
 use super::reprice::{planned_constant_amount, prorated_planned_interest};
-use super::row::{Level, Row, RowKind};
+use super::row::{ConstantAmount, Row, RowKind};
 use super::status::LoanStatus;
 use super::subsidy::ChargedDays;
 use fen_terms::{Amortisation, Day, Draw, Instalment, LaterDraws, Terms, Timing, schedule};
@@ -147,8 +147,12 @@ impl LoanLifecycle<'_> {
             |row: &&mut Row| row.kind == RowKind::Instalment && (row.due_on < on || starts_schedule);
         for row in self.rows.iter_mut().filter(is_past) {
             row.level = match row.level {
-                Level::Total(total) => Level::Total(total.min(row.principal_scheduled() + row.due.interest)),
-                Level::Principal(principal) => Level::Principal(principal.min(row.principal_scheduled())),
+                ConstantAmount::Total(total) => {
+                    ConstantAmount::Total(total.min(row.principal_scheduled() + row.due.interest))
+                }
+                ConstantAmount::Principal(principal) => {
+                    ConstantAmount::Principal(principal.min(row.principal_scheduled()))
+                }
             };
         }
     }
@@ -271,8 +275,8 @@ impl LoanLifecycle<'_> {
         row.due.interest += interest;
         row.interest_planned += interest;
         row.level = match row.level {
-            Level::Total(total) if is_level => Level::Total(total + principal + interest),
-            Level::Total(_) | Level::Principal(_) => planned_constant_amount(row, is_level),
+            ConstantAmount::Total(total) if is_level => ConstantAmount::Total(total + principal + interest),
+            ConstantAmount::Total(_) | ConstantAmount::Principal(_) => planned_constant_amount(row, is_level),
         };
     }
 
@@ -282,8 +286,8 @@ impl LoanLifecycle<'_> {
         let indices: Vec<usize> = self.instalment_row_indices().collect();
         let [.., before, last] = indices.as_slice() else { return };
         let before = self.rows.get(*before).map(|row| row.level);
-        if let (Some(Level::Total(before)), Some(row)) = (before, self.rows.get_mut(*last)) {
-            row.level = Level::Total(before.max(row.principal_scheduled() + row.due.interest));
+        if let (Some(ConstantAmount::Total(before)), Some(row)) = (before, self.rows.get_mut(*last)) {
+            row.level = ConstantAmount::Total(before.max(row.principal_scheduled() + row.due.interest));
         }
     }
 
@@ -293,7 +297,7 @@ impl LoanLifecycle<'_> {
         for planned in after.iter().filter(is_down_payment).skip(known) {
             let mut row = Row::new(self.allocate_row_key(), RowKind::DownPayment, planned.due, planned.due);
             row.due.principal = from_schedule_money(planned.principal);
-            row.level = Level::Principal(row.due.principal);
+            row.level = ConstantAmount::Principal(row.due.principal);
             self.rows.push(row);
         }
     }

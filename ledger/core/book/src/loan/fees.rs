@@ -49,7 +49,7 @@ impl FeeRule {
 
 impl Fees {
     /// Returns the fee withheld from a draw, which never exceeds the draw.
-    pub fn of_draw(&self, drawn: Money, rounding: &Rounding) -> Money {
+    pub fn fee_withheld_from_draw(&self, drawn: Money, rounding: &Rounding) -> Money {
         self.disbursement.map_or(Money::ZERO, |rule| rule.of(drawn, rounding).min(drawn))
     }
 
@@ -70,7 +70,7 @@ mod tests {
         assert_eq!(rule.of(Money::new(1_000_300), &Rounding::BANKERS), Money::new(100 + 5_002));
         let fees = Fees { disbursement: Some(rule), ..Fees::default() };
         assert_eq!(
-            fees.of_draw(Money::new(50), &Rounding::BANKERS),
+            fees.fee_withheld_from_draw(Money::new(50), &Rounding::BANKERS),
             Money::new(50),
             "the fee is capped at the amount drawn"
         );

@@ -10,7 +10,7 @@ use super::contract::InterestOn;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::rational::{money_to_rational, ratio};
-use super::row::{Level, RowKind};
+use super::row::{ConstantAmount, RowKind};
 use fen_terms::Day;
 
 impl LoanLifecycle<'_> {
@@ -208,7 +208,7 @@ impl LoanLifecycle<'_> {
         };
         self.spread_deferred_interest(first, self.planned_interest_of_billing_row(first));
         let deferred = self.deferred_interest(start);
-        if let Some(Level::Total(total)) = self.rows.get_mut(billing).map(|row| &mut row.level) {
+        if let Some(ConstantAmount::Total(total)) = self.rows.get_mut(billing).map(|row| &mut row.level) {
             *total += deferred;
         }
     }

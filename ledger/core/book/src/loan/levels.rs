@@ -10,7 +10,7 @@ use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::reprice::planned_constant_amount;
-use super::row::{Level, Row};
+use super::row::{ConstantAmount, Row};
 use super::status::LoanStatus;
 use fen_terms::{Amortisation, Day, Factor, Grace, Rate, Terms, Timing, level, schedule};
 use num_traits::Signed;
@@ -85,7 +85,7 @@ impl LoanLifecycle<'_> {
             row.interest_planned = row.due.interest;
             row.planned_from = row.from;
             row.level = match level {
-                Some(level) if is_level => Level::Total(level + settled),
+                Some(level) if is_level => ConstantAmount::Total(level + settled),
                 Some(_) | None => planned_constant_amount(row, is_level),
             };
         }

@@ -29,7 +29,7 @@ use super::event::{ChargeKind, Event, EventId, EventKind};
 use super::event_behaviours::EventBehaviourVersions;
 use super::money::{Component, Money, Parts};
 use super::rate_reversal::PlanBeforeRateChange;
-use super::row::{Level, Row, RowKind};
+use super::row::{ConstantAmount, Row, RowKind};
 use super::sale::SalePriceAndGain;
 use super::status::LoanStatus;
 use crate::bank_ids::is_bank_generated_id;
@@ -53,7 +53,7 @@ pub struct Effect {
 
 /// A fee or penalty that was charged.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Charged {
+pub struct AppliedCharge {
     /// The event.
     pub event: EventId,
     /// Fee or penalty.
@@ -83,7 +83,7 @@ pub struct ChargedOff {
 
 /// The sale of a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Sold {
+pub struct LoanSaleState {
     /// The buyer.
     pub owner: u128,
     /// The date of the sale.
@@ -97,7 +97,7 @@ pub struct Sold {
 /// The probation of a restructured loan: its classification cannot improve until it shows a record of timely
 /// payment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Watched {
+pub struct WatchPeriodState {
     /// The start of the probation: the date of the new schedule, or the last day since then on which anything
     /// was past due.
     pub since: Day,
@@ -153,7 +153,7 @@ pub struct LoanLifecycle<'a> {
     /// How interest is calculated if this is a bullet loan.
     pub(super) bullet: BulletInterestMethod,
     /// Fees and penalties charged.
-    pub charges: Vec<Charged>,
+    pub charges: Vec<AppliedCharge>,
     /// The amount paid in excess of everything owed.
     pub overpaid: Money,
     /// The repayments from which the overpaid balance came, oldest first: index in `effects`, date and amount.
@@ -167,7 +167,7 @@ pub struct LoanLifecycle<'a> {
     /// The amount recovered after the write-off.
     pub recovered: Money,
     /// The buyer and date, if the loan was sold.
-    pub sold: Option<Sold>,
+    pub sold: Option<LoanSaleState>,
     /// The day up to which penalty interest is calculated.
     pub(super) penalties_accrued_to: Day,
     /// Whether the loan was settled early and in full, with interest up to that day. If so, its interest is
@@ -182,7 +182,7 @@ pub struct LoanLifecycle<'a> {
     /// The key of the row that holds the arrears from when the rest was restructured.
     pub(super) arrears_key: u32,
     /// The probation, if the loan was restructured.
-    pub watched: Option<Watched>,
+    pub watched: Option<WatchPeriodState>,
     /// The behaviour version by which the position is posted. During a fold, it is the newest so far.
     pub(crate) posting_behaviour: Behaviour,
     /// The behaviour version of the event that is being applied.
@@ -463,7 +463,7 @@ impl<'a> LoanLifecycle<'a> {
     pub(super) fn start_probation(&mut self, since: Day, days_past_due: u32) {
         if self.event_behaviour.starts_probation_periods() {
             let previous_days = self.watched.map_or(0, |probation| probation.days_past_due);
-            self.watched = Some(Watched { since, days_past_due: days_past_due.max(previous_days) });
+            self.watched = Some(WatchPeriodState { since, days_past_due: days_past_due.max(previous_days) });
         }
     }
 
@@ -510,7 +510,7 @@ impl<'a> LoanLifecycle<'a> {
     fn has_billed_in_current_period(&self, day: Day) -> bool {
         self.current_instalment_index(day).and_then(|index| self.rows.get(index)).is_some_and(|row| {
             let carries =
-                matches!(row.level, Level::Total(_)) && row.principal_scheduled_paid().is_positive();
+                matches!(row.level, ConstantAmount::Total(_)) && row.principal_scheduled_paid().is_positive();
             row.paid.interest.is_positive() && !carries
         })
     }
@@ -555,4 +555,6 @@ impl<'a> LoanLifecycle<'a> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::LoanLifecycle as Life;
+pub use self::{
+    AppliedCharge as Charged, LoanLifecycle as Life, LoanSaleState as Sold, WatchPeriodState as Watched,
+};

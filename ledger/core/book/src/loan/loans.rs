@@ -3,8 +3,8 @@
 use super::bank_days::{BankDays, calendar_day};
 use super::compact::{CompactLoanState, CompactLoanTerms};
 use super::control::{
-    ControlAccountSlots, Position, ROLES, Role, control_account, control_product_bits,
-    counterparty_product_and_role, product_bits,
+    ControlAccountSlots, Position, ROLES, Role, control_account, control_account_product_bits,
+    control_product_bits, counterparty_product_and_role,
 };
 use super::event::{Event, EventId};
 use super::lifecycle::LoanLifecycle;
@@ -70,7 +70,7 @@ impl ProductVersions {
 pub struct Loans {
     pub(crate) products: BTreeMap<ProductId, ProductVersions>,
     /// The bits that identify each product in the ids of its control accounts.
-    pub(crate) product_bits: BTreeSet<u64>,
+    pub(crate) control_account_product_bits: BTreeSet<u64>,
     /// Products that were not activated because an account already exists with the id of one of their control
     /// accounts. The set is bounded by the number of such accounts.
     pub(crate) blocked_products: BTreeSet<ProductId>,
@@ -108,7 +108,7 @@ impl Loans {
     /// Returns whether an account is a control account of any product.
     #[inline]
     pub fn controls(&self, account: AccountId) -> bool {
-        control_product_bits(account).is_some_and(|bits| self.product_bits.contains(&bits))
+        control_product_bits(account).is_some_and(|bits| self.control_account_product_bits.contains(&bits))
     }
 
     /// Returns whether only the book itself may post to an account. This applies to all control accounts,
@@ -126,7 +126,7 @@ impl Loans {
     /// account.
     pub(crate) fn record_counterparty_payment(&mut self, account: AccountId, paid: Money) {
         let Some((product, role)) = counterparty_product_and_role(account) else { return };
-        let entry = self.products.iter_mut().find(|(id, _)| product_bits(**id) == product);
+        let entry = self.products.iter_mut().find(|(id, _)| control_account_product_bits(**id) == product);
         if let Some((_, entry)) = entry {
             entry.settled[role] += paid;
         }
@@ -164,7 +164,7 @@ impl Loans {
     }
 
     /// Returns whether an operation with this id was applied to any of the loans.
-    pub fn holds_event(&self, id: EventId) -> bool {
+    pub fn contains_event(&self, id: EventId) -> bool {
         let event = self.register.events.find_slot(id).map(|event| self.register.events.record(event));
         event.is_some_and(|event| !self.register.record(event.loan).has_moved_to_other_shard())
     }
@@ -252,7 +252,7 @@ impl Loans {
     }
 
     /// Returns an applied operation and its timestamp.
-    pub fn order(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOrder, Timestamp)> {
+    pub fn applied_operation(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOrder, Timestamp)> {
         let event = self.register.events.find_slot(id)?;
         Some((self.register.operation_at(event, accounts), self.register.events.record(event).timestamp))
     }
@@ -295,7 +295,7 @@ impl Loans {
     pub(crate) fn check_product_registration(&self, product: &Product, accounts: &Accounts) -> ProductStatus {
         let entry = self.products.get(&product.id);
         let changes_ledger = entry.is_some_and(|entry| entry.current().ledger != product.ledger);
-        match product.first_contradiction() {
+        match product.first_validation_error() {
             Some(status) if status < ProductStatus::LedgerMustNotChange || !changes_ledger => return status,
             Some(_) | None if changes_ledger => return ProductStatus::LedgerMustNotChange,
             Some(_) | None => {}
@@ -309,7 +309,7 @@ impl Loans {
             }
             return ProductStatus::Created;
         }
-        if self.product_bits.contains(&product_bits(product.id)) {
+        if self.control_account_product_bits.contains(&control_account_product_bits(product.id)) {
             return ProductStatus::IdCollides;
         }
         if self.products.len() >= PRODUCTS_MAX {
@@ -328,7 +328,7 @@ impl Loans {
         for (slot, role) in controls.iter_mut().zip(Role::ALL) {
             *slot = accounts.slot_of(control_account(product.id, *role))?;
         }
-        self.product_bits.insert(product_bits(product.id));
+        self.control_account_product_bits.insert(control_account_product_bits(product.id));
         let entry = self.products.entry(product.id).or_insert_with(|| ProductVersions {
             versions: Vec::new(),
             controls,

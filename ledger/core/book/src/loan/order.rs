@@ -15,7 +15,7 @@ pub type LoanId = u128;
 
 /// A sentinel repayment amount that means everything due on the repayment date. It is far above any real loan
 /// amount.
-pub const DUE: Amount = Amount::new(u128::MAX - 1);
+pub const ALL_AMOUNTS_DUE: Amount = Amount::new(u128::MAX - 1);
 
 /// The numbers of the operations that open a line or loan. See [`LoanAction::number`].
 pub(super) const TAG_OPEN_CREDIT_LINE: u16 = 1;
@@ -26,7 +26,7 @@ const TAG_SELL_AT_PRICE: u16 = 0x800e;
 
 /// Origination data, recorded at approval. It is stored with the loan, but the book reads only the region.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct Facts {
+pub struct OriginationData {
     /// The id of the credit decision.
     pub decision: u128,
     /// The version of the model that made the decision.
@@ -53,7 +53,7 @@ pub struct Opening {
     /// The terms that the product does not fix.
     pub terms: SpecifiedTerms,
     /// The origination data to store with the loan.
-    pub facts: Facts,
+    pub facts: OriginationData,
 }
 
 /// A loan operation.
@@ -80,7 +80,7 @@ pub enum LoanAction {
     Repay {
         /// The account to debit.
         account_id: AccountId,
-        /// The amount, or [`DUE`].
+        /// The amount, or [`ALL_AMOUNTS_DUE`].
         amount: Amount,
         /// Overrides the product's rule for allocating amounts paid in advance.
         in_advance: Option<InAdvance>,
@@ -505,4 +505,4 @@ impl FieldReader<'_> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::LoanAction as LoanAct;
+pub use self::{ALL_AMOUNTS_DUE as DUE, LoanAction as LoanAct, OriginationData as Facts};

@@ -151,7 +151,7 @@ impl LoanBalanceByDay {
 pub(super) fn principal_paid_in_advance(row: &Row, is_schedule_frozen: bool) -> Money {
     let paid = row.principal_scheduled_paid();
     let paid = if is_schedule_frozen { paid.min(row.paid_early.principal).or_zero() } else { paid };
-    paid - row.credited_open()
+    paid - row.unpaid_credited_principal()
 }
 
 /// Returns the principal of a row that an early settlement repaid. The list is sorted by row key.

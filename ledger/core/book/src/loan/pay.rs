@@ -5,7 +5,7 @@ use super::contract::{InterestOn, Prepayment, SettlementDay};
 use super::lifecycle::{Effect, LoanLifecycle};
 use super::money::{Component, Money, Parts};
 use super::rational::{money_to_rational, round_down};
-use super::row::{Level, Row, RowKind};
+use super::row::{ConstantAmount, Row, RowKind};
 use super::status::LoanStatus;
 use super::subsidy::ChargedDays;
 use fen_terms::Day;
@@ -233,8 +233,8 @@ impl LoanLifecycle<'_> {
                     });
                 if let Some(row) = self.rows.get_mut(index) {
                     let target = match row.level {
-                        Level::Total(total) => total - interest,
-                        Level::Principal(principal) => principal,
+                        ConstantAmount::Total(total) => total - interest,
+                        ConstantAmount::Principal(principal) => principal,
                     };
                     let target = if takes_remainder { target.max(row.principal_scheduled()) } else { target };
                     let paid = row.principal_scheduled_paid();
@@ -247,7 +247,8 @@ impl LoanLifecycle<'_> {
 
     /// Returns the principal that the schedule has yet to collect, excluding credited amounts.
     fn outstanding_principal(&self) -> Money {
-        let credited: Money = self.rows.iter().map(|row| row.credited - row.credited_open()).sum();
+        let credited: Money =
+            self.rows.iter().map(|row| row.credited - row.unpaid_credited_principal()).sum();
         let settled: Money = self.rows.iter().map(|row| row.paid.principal + row.written_off.principal).sum();
         let waived = |row: &Row| row.principal_paid_or_waived() - row.principal_scheduled_paid();
         self.drawn() + credited - settled - self.rows.iter().map(waived).sum::<Money>()
@@ -390,7 +391,7 @@ impl LoanLifecycle<'_> {
             row.subsidised = round_down(&(money_to_rational(subsidy) * paid_fraction));
         }
         row.due.interest += row.subsidised;
-        row.level = Level::Principal(paid.principal);
+        row.level = ConstantAmount::Principal(paid.principal);
         effect.parts += paid;
         self.record_period_subsidy_fraction(current, ChargedDays::Before(counts_from));
         self.movements.push((counts_from, paid.principal));
@@ -419,7 +420,8 @@ impl LoanLifecycle<'_> {
         let future = |row: &&Row| row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance;
         let is_scheduled_only = self.event_behaviour.prepays_only_scheduled_principal();
         let unpaid = |row: &Row| {
-            row.outstanding().principal - if is_scheduled_only { row.credited_open() } else { Money::ZERO }
+            row.outstanding().principal
+                - if is_scheduled_only { row.unpaid_credited_principal() } else { Money::ZERO }
         };
         self.rows.iter().filter(future).map(unpaid).sum::<Money>().or_zero()
     }

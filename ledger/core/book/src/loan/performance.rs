@@ -4,7 +4,7 @@ use super::lifecycle::LoanLifecycle;
 use super::loans::Loans;
 use super::money::{Money, Parts};
 use super::order::LoanId;
-use super::position::watch_ends;
+use super::position::watch_period_end;
 use super::register::LoanSlot;
 use super::row::{Row, RowKind};
 use crate::accounts::Accounts;
@@ -198,7 +198,8 @@ impl Loans {
             let loan = self.loan_at(slot, accounts);
             let lifecycle = loan.replay_events(&loan.events, as_of).ok()?;
             let state = LoanLifecycle { posting_behaviour: loan.behaviour, ..lifecycle };
-            let is_restructured = watch_ends(&state, self.product_of(&loan)).is_some_and(|end| as_of < end);
+            let is_restructured =
+                watch_period_end(&state, self.product_of(&loan)).is_some_and(|end| as_of < end);
             return Some(state.performance(first, as_of, is_restructured));
         };
         run.advance_to(as_of);

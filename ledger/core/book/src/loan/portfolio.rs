@@ -10,7 +10,7 @@ use super::control::{Position, Role};
 use super::lifecycle::LoanLifecycle;
 use super::loans::Loans;
 use super::money::Money;
-use super::order::{Facts, LoanId};
+use super::order::{LoanId, OriginationData};
 use super::position::{Classification, classify, position};
 use super::product::ProductId;
 use super::register::{LoanSlot, to_usize};
@@ -21,7 +21,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 /// The ageing buckets, each with its maximum days past due. The last is open-ended.
-pub const AGEING: [(&str, u32); 8] = [
+pub const AGEING_BUCKETS: [(&str, u32); 8] = [
     ("current", 0),
     ("1-30", 30),
     ("31-60", 60),
@@ -101,7 +101,7 @@ pub struct ProductPortfolio {
     pub classes: [Slice; 5],
     /// The open loans by stage, one to three.
     pub stages: [Slice; 3],
-    /// The open loans by days past due, as in [`AGEING`].
+    /// The open loans by days past due, as in [`AGEING_BUCKETS`].
     pub ageing: [Slice; 8],
     /// The open loans in non-accrual, whose interest is not income until paid.
     pub non_accrual: Slice,
@@ -171,7 +171,7 @@ impl ProductPortfolio {
             self.open.count_loan(principal, provision);
             let class = Class::ALL.iter().position(|class| *class == classification.class);
             let stage = usize::from(classification.stage.saturating_sub(1));
-            let age = AGEING.iter().position(|(_, last)| classification.days_past_due <= *last);
+            let age = AGEING_BUCKETS.iter().position(|(_, last)| classification.days_past_due <= *last);
             for totals in [class.and_then(|index| self.classes.get_mut(index)), self.stages.get_mut(stage)]
                 .into_iter()
                 .chain([age.and_then(|index| self.ageing.get_mut(index))])
@@ -216,7 +216,7 @@ impl Loans {
     /// state.
     fn portfolio_entry(&self, slot: LoanSlot, accounts: &Accounts) -> PortfolioLoan {
         let is_first_time_borrower =
-            Facts::from(*self.register.facts.get(to_usize(slot))).is_first_time_borrower;
+            OriginationData::from(*self.register.facts.get(to_usize(slot))).is_first_time_borrower;
         if let Some((compact, CompactLoanSummary { status: classification, provision, is_closed })) =
             self.register.compact_summary(slot, self.today())
         {
@@ -274,7 +274,7 @@ impl Loans {
             let is_defaulted = portfolio_entry.category == PortfolioLoanCategory::Open
                 && portfolio_entry.classification.class.is_non_performing();
             Some(LoanOutcome {
-                decision: Facts::from(*self.register.facts.get(to_usize(slot))).decision,
+                decision: OriginationData::from(*self.register.facts.get(to_usize(slot))).decision,
                 is_first_time_borrower: portfolio_entry.is_first_time_borrower,
                 drawn: portfolio_entry.drawn,
                 defaulted: portfolio_entry
@@ -355,3 +355,7 @@ impl Loans {
         found.into_iter().take(limit).map(|(_, id)| id).collect()
     }
 }
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::AGEING_BUCKETS as AGEING;

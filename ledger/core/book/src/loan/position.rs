@@ -48,7 +48,7 @@ fn best_class_and_stage_in_probation(
     product: &Product,
     as_of: Day,
 ) -> (Class, u8) {
-    let is_watched = watch_ends(state, product).is_some_and(|end| as_of < end);
+    let is_watched = watch_period_end(state, product).is_some_and(|end| as_of < end);
     let Some(watched) = state.watched.filter(|_| is_watched) else { return (Class::Normal, 1) };
     let Watch { class, stage, .. } = product.watch.unwrap_or_default();
     let (classes, days) = (&product.classes, watched.days_past_due);
@@ -58,7 +58,7 @@ fn best_class_and_stage_in_probation(
 /// Returns the first day after a loan's watch period, provided that nothing becomes past due before then. The
 /// period starts on the first repayment date after the loan was restructured or was late again, and lasts at
 /// least through the second.
-pub fn watch_ends(state: &LoanLifecycle<'_>, product: &Product) -> Option<Day> {
+pub fn watch_period_end(state: &LoanLifecycle<'_>, product: &Product) -> Option<Day> {
     let months = i32::from(product.watch.unwrap_or_default().months);
     // A fully repaid loan is not on watch.
     let watched = state.watched.filter(|_| state.outstanding().principal.is_positive())?;
@@ -234,7 +234,7 @@ pub fn next_change(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> 
         since.plus_days(i64::from(product.classes.next_threshold(days)?))
     });
     // A watch period does not end while anything is past due.
-    let watched = watch_ends(state, product).filter(|_| overdue.is_none());
+    let watched = watch_period_end(state, product).filter(|_| overdue.is_none());
     if state.written_off_on.is_some() {
         return None;
     }
@@ -252,4 +252,4 @@ pub fn next_change(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> 
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{Classification as Standing, classify as standing};
+pub use self::{Classification as Standing, classify as standing, watch_period_end as watch_ends};

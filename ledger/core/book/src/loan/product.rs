@@ -248,7 +248,7 @@ impl Product {
 
     /// Returns whether a numeric rate is outside the product's band. [`Self::is_outside_band`] also takes the
     /// rate's basis into account.
-    pub fn is_rate_outside(&self, rate: Percent) -> bool {
+    pub fn is_rate_outside_band(&self, rate: Percent) -> bool {
         self.rate.min.is_some_and(|min| percent_exceeds(min, rate))
             || self.rate.max.is_some_and(|max| percent_exceeds(rate, max))
     }
@@ -277,14 +277,14 @@ impl Product {
     /// Returns an error if the loan contradicts a term of the product, or if a term is missing or outside its
     /// band.
     pub fn contract(&self, loan_terms: &SpecifiedTerms) -> Result<Contract, LoanStatus> {
-        self.contract_under(loan_terms, Behaviour::NEWEST)
+        self.contract_for_behaviour(loan_terms, Behaviour::NEWEST)
     }
 
     /// Builds a loan's contract under the rules of a given behaviour version.
     ///
     /// # Errors
     /// Returns the same errors as [`Product::contract`].
-    pub fn contract_under(
+    pub fn contract_for_behaviour(
         &self,
         loan_terms: &SpecifiedTerms,
         behaviour: Behaviour,

@@ -73,7 +73,7 @@ impl ProductStatus {
 
 impl Product {
     /// Returns the first validation error of the product on its own, if any.
-    pub fn first_contradiction(&self) -> Option<ProductStatus> {
+    pub fn first_validation_error(&self) -> Option<ProductStatus> {
         let rules = self.identity_and_timing_rules().into_iter();
         let rules = rules
             .chain(self.band_and_term_rules())

@@ -6,7 +6,7 @@
 mod lifecycle;
 
 use super::money::Money;
-use super::row::Level;
+use super::row::ConstantAmount;
 use fen_terms::{Day, Rate};
 
 /// The instalments as they were planned before a day's first change of rate.
@@ -20,7 +20,7 @@ pub(super) struct PlanBeforeRateChange {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct PlannedRow {
     key: u32,
-    level: Level,
+    level: ConstantAmount,
     interest: Money,
     from: Day,
 }

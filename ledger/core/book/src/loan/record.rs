@@ -6,7 +6,7 @@ use super::event::Event;
 use super::event_behaviours::EventBehaviourVersions;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
-use super::order::{Facts, LoanId};
+use super::order::{LoanId, OriginationData};
 use super::product::ProductId;
 use super::status::LoanStatus;
 use super::unbilled::UnbilledAccrual;
@@ -29,7 +29,7 @@ pub struct Loan {
     /// The agreed terms.
     pub contract: Contract,
     /// The origination data stored with the loan.
-    pub facts: Facts,
+    pub facts: OriginationData,
     /// The credit limit, if this is a credit line.
     pub line: Option<Money>,
     /// Whether this was a credit line whose opening was reversed.

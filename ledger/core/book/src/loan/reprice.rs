@@ -7,7 +7,7 @@ use super::conversion::from_schedule_money;
 use super::lifecycle::{LoanLifecycle, ScheduleStart};
 use super::money::Money;
 use super::owed::{self, LoanBalanceByDay};
-use super::row::{Level, Row, RowKind};
+use super::row::{ConstantAmount, Row, RowKind};
 use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
 use fen_terms::{Day, Rate, Span, Terms, Timing, spans};
@@ -400,17 +400,17 @@ fn recalculate_row(
 ) -> Money {
     let paid = row.principal_scheduled_paid();
     let principal = match row.level {
-        Level::Total(total) if bills_all => {
+        ConstantAmount::Total(total) if bills_all => {
             row.due.interest = interest.max(row.paid.interest);
             (total - row.due.interest).or_zero()
         }
-        Level::Total(total) => {
+        ConstantAmount::Total(total) => {
             let billed = interest.min(total.max(own_interest));
             row.due.interest =
                 covered.filter(|_| paid > total - interest).unwrap_or(billed.max(row.paid.interest));
             (total - row.due.interest).or_zero()
         }
-        Level::Principal(principal) => {
+        ConstantAmount::Principal(principal) => {
             row.due.interest = interest.max(row.paid.interest);
             principal
         }
@@ -421,10 +421,10 @@ fn recalculate_row(
 }
 
 /// Returns the level of an instalment as currently planned: the amount that stays constant.
-pub(super) fn planned_constant_amount(row: &Row, is_level: bool) -> Level {
+pub(super) fn planned_constant_amount(row: &Row, is_level: bool) -> ConstantAmount {
     if is_level {
-        Level::Total(row.principal_scheduled() + row.due.interest)
+        ConstantAmount::Total(row.principal_scheduled() + row.due.interest)
     } else {
-        Level::Principal(row.principal_scheduled())
+        ConstantAmount::Principal(row.principal_scheduled())
     }
 }

@@ -10,7 +10,7 @@ use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
 use super::reprice::planned_constant_amount;
-use super::row::{Level, Row, RowKind};
+use super::row::{ConstantAmount, Row, RowKind};
 use super::status::LoanStatus;
 use super::subsidy::ChargedDays;
 use fen_terms::{
@@ -146,8 +146,8 @@ impl LoanLifecycle<'_> {
         let Some(index) = self.current_instalment_index(on) else { return };
         let Some(row) = self.rows.get_mut(index) else { return };
         // Deferred interest can have raised the instalment above its level.
-        if let Level::Total(total) = row.level {
-            row.level = Level::Total(total.max(row.principal_scheduled() + row.due.interest));
+        if let ConstantAmount::Total(total) = row.level {
+            row.level = ConstantAmount::Total(total.max(row.principal_scheduled() + row.due.interest));
         }
         let (charged, is_started) = (row.due.interest - row.interest_carried, row.from < on);
         self.fixed_subsidies.insert(row.key, row.subsidised);
@@ -348,7 +348,7 @@ impl LoanLifecycle<'_> {
             let interest = accrual::round_interest(self.contract, &exact);
             let Some(row) = self.rows.get_mut(index) else { continue };
             (row.due.interest, row.interest_planned, row.planned_from) = (interest, interest, row.from);
-            row.level = planned_constant_amount(row, matches!(row.level, Level::Total(_)));
+            row.level = planned_constant_amount(row, matches!(row.level, ConstantAmount::Total(_)));
         }
     }
 

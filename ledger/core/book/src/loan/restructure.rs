@@ -13,7 +13,7 @@ use super::contract::{InterestOn, SettlementDay};
 use super::conversion::from_schedule_money;
 use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
-use super::row::{Level, Row, RowKind};
+use super::row::{ConstantAmount, Row, RowKind};
 use super::status::LoanStatus;
 use fen_terms::{Amortisation, Day, Grace, Percent, Period, Rate, Terms, Timing, spans};
 
@@ -224,13 +224,13 @@ impl LoanLifecycle<'_> {
             if is_later(row) {
                 arrears.fees += (open.fees - row.fee_planned).or_zero();
                 arrears.penalties += open.penalties;
-                credited += row.credited_open();
+                credited += row.unpaid_credited_principal();
                 if row.paid != Parts::ZERO {
                     (row.kind, row.span, row.due_on) = (RowKind::Prepayment, None, on);
-                    row.credited -= row.credited_open();
+                    row.credited -= row.unpaid_credited_principal();
                     row.due = row.due - open;
                     row.fee_planned = row.fee_planned.min(row.due.fees);
-                    row.level = Level::Principal(row.principal_scheduled());
+                    row.level = ConstantAmount::Principal(row.principal_scheduled());
                 }
                 continue;
             }
@@ -242,7 +242,7 @@ impl LoanLifecycle<'_> {
             let is_carrying = has_carried && row.kind == RowKind::Instalment;
             if !open.principal.is_zero() || !open.interest.is_zero() || is_carrying {
                 // The row's period accrues nothing further here; its interest is in the arrears.
-                (row.span, row.level) = (None, Level::Principal(row.principal_scheduled()));
+                (row.span, row.level) = (None, ConstantAmount::Principal(row.principal_scheduled()));
                 row.interest_planned = row.due.interest;
                 if uses_corrected_rules {
                     row.interest_settled = Money::ZERO;

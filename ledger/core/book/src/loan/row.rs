@@ -41,7 +41,7 @@ impl RowKind {
 
 /// The amount of an instalment that stays constant when its interest differs from the plan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Level {
+pub enum ConstantAmount {
     /// Principal plus interest, as in an equal instalment.
     Total(Money),
     /// The principal.
@@ -63,7 +63,7 @@ pub struct Row {
     /// The due date.
     pub due_on: Day,
     /// The amount that stays constant.
-    pub level: Level,
+    pub level: ConstantAmount,
     /// The planned interest.
     pub interest_planned: Money,
     /// The first day that the planned interest covers.
@@ -108,7 +108,7 @@ impl Row {
             span: None,
             from,
             due_on,
-            level: Level::Principal(Money::ZERO),
+            level: ConstantAmount::Principal(Money::ZERO),
             interest_planned: Money::ZERO,
             planned_from: from,
             due: Parts::ZERO,
@@ -164,7 +164,7 @@ impl Row {
 
     /// Replaces the planned interest. The principal of a level instalment stays the same.
     pub(super) fn replan_interest(&mut self, interest: Money) {
-        if let Level::Total(total) = &mut self.level {
+        if let ConstantAmount::Total(total) = &mut self.level {
             *total += interest - self.interest_planned;
         }
         self.interest_planned = interest;
@@ -185,7 +185,7 @@ impl Row {
     }
 
     /// Returns the credited-back principal that has not been paid again.
-    pub fn credited_open(&self) -> Money {
+    pub fn unpaid_credited_principal(&self) -> Money {
         (self.credited - (self.paid.principal - self.principal_scheduled_paid())).or_zero()
     }
 
@@ -236,3 +236,7 @@ impl Row {
         amount
     }
 }
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::ConstantAmount as Level;

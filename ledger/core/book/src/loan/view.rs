@@ -6,8 +6,8 @@ use super::event::{Event, EventId, EventKind};
 use super::lifecycle::{Effect, LoanLifecycle};
 use super::loans::Loans;
 use super::money::{Money, Parts};
-use super::order::{Facts, LoanId};
-use super::position::{Classification, classify, watch_ends};
+use super::order::{LoanId, OriginationData};
+use super::position::{Classification, classify, watch_period_end};
 use super::product::{Product, ProductId};
 use super::record::Loan;
 use super::row::Row;
@@ -54,7 +54,7 @@ impl LoanState {
 
 /// The details of a loan's charge-off or write-off.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct GivenUp {
+pub struct WriteOffDetails {
     /// The date of the charge-off or write-off.
     pub on: Day,
     /// The amounts owed on that date.
@@ -105,7 +105,7 @@ pub struct LoanView {
     /// [`Self::annual_cost`].
     pub payments_agreed: Vec<(Day, Money)>,
     /// The charge-off or write-off, if any.
-    pub given_up: Option<GivenUp>,
+    pub given_up: Option<WriteOffDetails>,
     /// For a restructured loan, the first day after its observation period, provided that it pays on time
     /// until then.
     pub watched_until: Option<Day>,
@@ -115,7 +115,7 @@ pub struct LoanView {
     /// The buyer, if the loan was sold.
     pub owner: Option<u128>,
     /// The metadata stored with the loan.
-    pub facts: Facts,
+    pub facts: OriginationData,
     /// The current schedule or, for an undrawn credit line, the projected schedule.
     pub rows: Vec<Row>,
     /// The effect of each event.
@@ -219,7 +219,7 @@ impl Loans {
             rate: lifecycle.rate_on(as_of),
             payments_agreed: contractual_cash_flows(loan, &lifecycle.rows),
             given_up: amounts_at_write_off(loan, &lifecycle),
-            watched_until: watch_ends(&lifecycle, self.product_of(loan)).filter(|end| as_of < *end),
+            watched_until: watch_period_end(&lifecycle, self.product_of(loan)).filter(|end| as_of < *end),
             standing: reported_classification(&lifecycle, self.product_of(loan), as_of),
             owner: lifecycle.sold.map(|sold| sold.owner),
             facts: loan.facts,
@@ -230,7 +230,7 @@ impl Loans {
 }
 
 /// Returns the amounts owed when the loan was first charged off or written off, excluding future interest.
-fn amounts_at_write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<GivenUp> {
+fn amounts_at_write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<WriteOffDetails> {
     let sort_key = |event: &Event| (event.takes_effect_on(), event.sequence);
     let is_write_off = |event: &&Event| matches!(event.kind, EventKind::ChargeOff | EventKind::WriteOff);
     let first = loan.events.iter().filter(is_write_off).map(sort_key).min()?;
@@ -246,7 +246,7 @@ fn amounts_at_write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<Give
     // Receipts after a charge-off pay instalments; receipts after a write-off do not.
     let paid: Parts = current.rows.iter().map(|row| row.paid).sum();
     let since = current.charged_off.as_ref().map_or(Money::ZERO, |before| (paid - before.paid).total());
-    Some(GivenUp { on: first.0, parts, recovered: since + current.recovered })
+    Some(WriteOffDetails { on: first.0, parts, recovered: since + current.recovered })
 }
 
 /// Returns the loan's delinquency status. A written-off loan is reported as a loss, as of the write-off date.
@@ -266,3 +266,7 @@ fn schedule_if_fully_drawn(loan: &Loan) -> Vec<Row> {
     let lifecycle = LoanLifecycle::fold(&loan.contract, &[full_draw], loan.opened_on);
     lifecycle.expect("a credit line is opened only with valid terms").rows
 }
+
+// Deprecated name from earlier releases.
+#[doc(hidden)]
+pub use self::WriteOffDetails as GivenUp;

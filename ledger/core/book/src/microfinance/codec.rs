@@ -192,7 +192,7 @@ fn write_takings_loan(writer: &mut FieldWriter, loan: &TakingsLoan) {
 }
 
 fn read_takings_loan(reader: &mut FieldReader<'_>) -> Option<TakingsLoan> {
-    let terms = read_terms(reader).filter(|terms| terms.first_contradiction().is_none())?;
+    let terms = read_terms(reader).filter(|terms| terms.first_validation_error().is_none())?;
     let disbursed_on = reader.day()?;
     Some(TakingsLoan {
         terms,

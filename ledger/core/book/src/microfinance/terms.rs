@@ -57,7 +57,7 @@ impl TakingsTerms {
     }
 
     /// Returns the first rule that the terms violate, regardless of the ledger's state.
-    pub fn first_contradiction(&self) -> Option<Status> {
+    pub fn first_validation_error(&self) -> Option<Status> {
         let takings = self.yearly_takings.get();
         let is_too_slow = self.expected_daily_share().saturating_mul(EXPECTED_DAILY_PAYMENTS_MAX)
             < self.total_repayable_minor_units();

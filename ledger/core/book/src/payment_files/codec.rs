@@ -2,8 +2,8 @@
 //! in order, little-endian, with length-prefixed strings.
 
 use super::{
-    Acceptance, BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, BatchState, BatchStatus,
-    Batches, Decision, Instruction, Next, StandingInstructions, TEXT_BYTES_MAX,
+    Acceptance, BatchEntry, BatchFile, BatchNextStep, BatchOrder, BatchProgress, BatchReply, BatchState,
+    BatchStatus, Batches, Decision, Instruction, StandingInstructions, TEXT_BYTES_MAX,
 };
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::{DecodeError, RestoreError};
@@ -207,9 +207,9 @@ impl BatchOrder {
                 writer.u128(*key);
                 writer.write_payment_file_progress(progress);
                 let (number, day) = match next {
-                    Next::GoesOn => (TAG_PROGRESS_CONTINUE, BusinessDate::ZERO),
-                    Next::WaitsFor(day) => (TAG_PROGRESS_WAIT_FOR_DAY, *day),
-                    Next::Done => (TAG_PROGRESS_DONE, BusinessDate::ZERO),
+                    BatchNextStep::GoesOn => (TAG_PROGRESS_CONTINUE, BusinessDate::ZERO),
+                    BatchNextStep::WaitsFor(day) => (TAG_PROGRESS_WAIT_FOR_DAY, *day),
+                    BatchNextStep::Done => (TAG_PROGRESS_DONE, BusinessDate::ZERO),
                 };
                 writer.u8(number);
                 writer.i32(day.get());
@@ -260,9 +260,9 @@ impl BatchOrder {
             TAG_REPORT_PROGRESS => {
                 let (key, progress) = (reader.u128()?, reader.read_payment_file_progress()?);
                 let next = match (reader.u8()?, BusinessDate::new(reader.i32()?)) {
-                    (TAG_PROGRESS_CONTINUE, _) => Next::GoesOn,
-                    (TAG_PROGRESS_WAIT_FOR_DAY, day) => Next::WaitsFor(day),
-                    (TAG_PROGRESS_DONE, _) => Next::Done,
+                    (TAG_PROGRESS_CONTINUE, _) => BatchNextStep::GoesOn,
+                    (TAG_PROGRESS_WAIT_FOR_DAY, day) => BatchNextStep::WaitsFor(day),
+                    (TAG_PROGRESS_DONE, _) => BatchNextStep::Done,
                     _ => return None,
                 };
                 Some(Self::Report { key, progress, next })

@@ -16,12 +16,15 @@ mod standing;
 mod status;
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::StandingInstructions as Standing;
+pub use self::{
+    BatchNextStep as Next, InstructionFilter as Which,
+    PROGRESS_REPORT_TIMEOUT_NANOSECONDS as PAUSE_NANOSECONDS, StandingInstructions as Standing,
+};
 
 #[cfg(test)]
 mod tests;
 
-pub use standing::{INSTRUCTIONS_MAX, Instruction, Instructions, StandingInstructions, Which};
+pub use standing::{INSTRUCTIONS_MAX, Instruction, InstructionFilter, Instructions, StandingInstructions};
 pub use status::{BatchState, BatchStatus};
 
 use crate::behaviour::Behaviour;
@@ -34,7 +37,7 @@ use std::ops::Bound;
 pub const BATCHES_MAX: usize = 1 << 20;
 
 /// A file with no progress report for this long counts as interrupted. A run reports every second.
-pub const PAUSE_NANOSECONDS: u64 = 10 * NANOSECONDS_PER_SECOND;
+pub const PROGRESS_REPORT_TIMEOUT_NANOSECONDS: u64 = 10 * NANOSECONDS_PER_SECOND;
 
 /// Maximum length of a string in an entry, in bytes.
 pub const TEXT_BYTES_MAX: usize = 140;
@@ -130,7 +133,7 @@ pub struct BatchEntry {
 
 /// A file's next step after a progress report.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Next {
+pub enum BatchNextStep {
     /// Execution continues.
     GoesOn,
     /// The remaining items are due on a later date.
@@ -165,7 +168,7 @@ pub enum BatchOrder {
         /// The progress so far.
         progress: BatchProgress,
         /// The file's next step.
-        next: Next,
+        next: BatchNextStep,
     },
     /// Makes the one-time decision on the reservations of an [`Acceptance::Held`] file.
     Decide {
@@ -421,19 +424,21 @@ impl Batches {
                 };
             }
             BatchOrder::Report { progress, next, .. } => {
-                if idle_for > PAUSE_NANOSECONDS || progress.position < entry.progress.position {
+                if idle_for > PROGRESS_REPORT_TIMEOUT_NANOSECONDS
+                    || progress.position < entry.progress.position
+                {
                     (entry.goes_since, entry.goes_from) = (now, progress.position);
                 }
                 entry.progress = *progress;
                 (entry.state, entry.next_on) = match next {
                     _ if entry.state == BatchState::Cancelled => (entry.state, entry.next_on),
-                    Next::GoesOn | Next::WaitsFor(_) if entry.state.is_decided() => {
+                    BatchNextStep::GoesOn | BatchNextStep::WaitsFor(_) if entry.state.is_decided() => {
                         (entry.state, entry.next_on)
                     }
-                    Next::GoesOn => (BatchState::GoesOn, entry.next_on),
-                    Next::WaitsFor(day) => (BatchState::Waits, *day),
-                    Next::Done if entry.cancelled_by.is_empty() => (BatchState::Done, entry.next_on),
-                    Next::Done => (BatchState::Cancelled, entry.next_on),
+                    BatchNextStep::GoesOn => (BatchState::GoesOn, entry.next_on),
+                    BatchNextStep::WaitsFor(day) => (BatchState::Waits, *day),
+                    BatchNextStep::Done if entry.cancelled_by.is_empty() => (BatchState::Done, entry.next_on),
+                    BatchNextStep::Done => (BatchState::Cancelled, entry.next_on),
                 };
             }
         }

@@ -66,7 +66,7 @@ impl Instruction {
     }
 
     /// Returns whether the instruction is due on `day`.
-    pub fn falls_on(&self, day: BusinessDate) -> bool {
+    pub fn is_due_on(&self, day: BusinessDate) -> bool {
         self.next_after(BusinessDate::new(day.get().saturating_sub(1))) == Some(day)
     }
 
@@ -94,7 +94,7 @@ impl Instruction {
 
 /// Selects which instructions to return.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Which {
+pub enum InstructionFilter {
     /// All instructions.
     All,
     /// Those due on the most recently started day.
@@ -131,15 +131,15 @@ impl StandingInstructions {
     }
 
     /// Returns the selected instructions whose names sort after `name`, in name order.
-    pub fn after(&self, name: &str, filter: Which) -> impl Iterator<Item = &Instruction> {
+    pub fn after(&self, name: &str, filter: InstructionFilter) -> impl Iterator<Item = &Instruction> {
         let existing = self.by_name.range::<str, _>((Bound::Excluded(name), Bound::Unbounded));
-        existing
-            .map(|(_, existing)| existing)
-            .filter(move |existing| filter == Which::All || existing.falls_on(self.started_through))
+        existing.map(|(_, existing)| existing).filter(move |existing| {
+            filter == InstructionFilter::All || existing.is_due_on(self.started_through)
+        })
     }
 
     /// Returns all selected instructions.
-    pub fn find(&self, filter: Which) -> Instructions {
+    pub fn find(&self, filter: InstructionFilter) -> Instructions {
         let found = self.after("", filter).cloned().collect();
         Instructions { found, begun: self.started_through, next_on: self.next_on() }
     }
@@ -256,8 +256,8 @@ mod tests {
         };
         assert_eq!(days(&short), ["2026-01-31", "2026-02-14", "2026-02-28"]);
         assert!(
-            short.falls_on(parse_business_date("2026-02-14"))
-                && !short.falls_on(parse_business_date("2026-02-15"))
+            short.is_due_on(parse_business_date("2026-02-14"))
+                && !short.is_due_on(parse_business_date("2026-02-15"))
         );
         // Far in the future, the due date is still found exactly.
         let late = sample_rent_instruction().next_after(parse_business_date("2120-05-30")).unwrap();
@@ -303,7 +303,7 @@ mod tests {
             [BatchStatus::Exists, BatchStatus::AlreadyEnded]
         );
         let standing = batches.standing_instructions();
-        assert_eq!(standing.find(Which::OfDay).found.len(), 1, "that day's file is unchanged");
+        assert_eq!(standing.find(InstructionFilter::OfDay).found.len(), 1, "that day's file is unchanged");
         assert_eq!(
             (standing.next_on(), standing.last_started_day()),
             (None, parse_business_date("2026-02-28"))

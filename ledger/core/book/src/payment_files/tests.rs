@@ -86,7 +86,7 @@ fn approval_requires_a_second_user() {
         BatchStatus::Created
     );
     let progress = BatchProgress::default();
-    let report = BatchOrder::Report { key: 7, progress, next: Next::Done };
+    let report = BatchOrder::Report { key: 7, progress, next: BatchNextStep::Done };
     assert_eq!(apply_and_get_status(&mut batches, &report), BatchStatus::AwaitsRelease);
     let approve = |name| BatchOrder::Release { key: 7, by: actor_name(name) };
     assert_eq!(apply_and_get_status(&mut batches, &approve("")), BatchStatus::ReleaserMustBeNamed);
@@ -108,7 +108,7 @@ fn cancellation_is_final() {
         BatchStatus::Created
     );
     let excessive = BatchProgress { taken: 4, ..BatchProgress::default() };
-    let report = |progress| BatchOrder::Report { key: 7, progress, next: Next::GoesOn };
+    let report = |progress| BatchOrder::Report { key: 7, progress, next: BatchNextStep::GoesOn };
     assert_eq!(apply_and_get_status(&mut batches, &report(excessive)), BatchStatus::MoreThanItsItems);
     assert_eq!(apply_and_get_status(&mut batches, &cancel), BatchStatus::Created);
     assert_eq!(
@@ -124,7 +124,7 @@ fn final_report_records_where_cancelled_file_stopped() {
     apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_payment_file(false))));
     let report = |position, taken| {
         let progress = BatchProgress { position, taken, ..BatchProgress::default() };
-        BatchOrder::Report { key: 7, progress, next: Next::GoesOn }
+        BatchOrder::Report { key: 7, progress, next: BatchNextStep::GoesOn }
     };
     assert_eq!(apply_and_get_status(&mut batches, &report(1, 1)), BatchStatus::Created);
     assert_eq!(
@@ -152,7 +152,7 @@ fn throughput_is_measured_from_the_last_pause() {
     };
     let report = |position| {
         let progress = BatchProgress { position, ..BatchProgress::default() };
-        BatchOrder::Report { key: 7, progress, next: Next::GoesOn }
+        BatchOrder::Report { key: 7, progress, next: BatchNextStep::GoesOn }
     };
     let many = BatchFile { items: 100, ..sample_payment_file(false) };
     assert_eq!(apply_at(5, &BatchOrder::Enter(Box::new(many))), (5, 0));
@@ -185,7 +185,8 @@ fn reserved_file_is_resolved_once_and_voided_before_cancellation() {
     let mut batches = Batches::default();
     let held = |key| BatchFile { key, acceptance: Acceptance::Held, ..sample_payment_file(false) };
     let decide = |key, decision| BatchOrder::Decide { key, decision };
-    let done = |key| BatchOrder::Report { key, progress: BatchProgress::default(), next: Next::Done };
+    let done =
+        |key| BatchOrder::Report { key, progress: BatchProgress::default(), next: BatchNextStep::Done };
     let cancel = |key| BatchOrder::Cancel { key, by: actor_name("anna") };
     assert_eq!(apply_and_get_status(&mut batches, &decide(7, Decision::Post)), BatchStatus::NotFound);
     for key in [7, 8] {
@@ -218,7 +219,7 @@ fn registry_commands_and_replies_round_trip() {
     apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_payment_file(true))));
     apply_and_get_status(&mut batches, &BatchOrder::Release { key: 7, by: actor_name("bo") });
     let progress = BatchProgress { position: 2, taken: 1, taken_sum: Amount::new(5), refused: 1 };
-    let next = Next::WaitsFor(BusinessDate::new(20_000));
+    let next = BatchNextStep::WaitsFor(BusinessDate::new(20_000));
     apply_and_get_status(&mut batches, &BatchOrder::Report { key: 7, progress, next });
     let bytes = batches.to_bytes();
     assert_eq!(Batches::from_bytes(&bytes).unwrap(), batches);

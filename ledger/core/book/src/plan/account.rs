@@ -60,7 +60,7 @@ impl PlanningView<'_> {
         if !limit.is_zero() && !can_have_limit(account) {
             return rejected_with(Status::LimitNeedsALimitingFlag);
         }
-        if request.opening.is_some_and(AccountOpening::has_two_sides) {
+        if request.opening.is_some_and(AccountOpening::has_debit_and_credit_balance) {
             return rejected_with(Status::OpeningBalanceHasTwoSides);
         }
         let mut opened = *account;
@@ -95,7 +95,8 @@ impl PlanningView<'_> {
         let existing = self
             .find_record(transfer.id)
             .map(|existing| self.duplicate_transfer_outcome(transfer_request, existing).status);
-        let was_posted = existing == Some(CreateTransferStatus::Exists) && !opening.has_two_sides();
+        let was_posted =
+            existing == Some(CreateTransferStatus::Exists) && !opening.has_debit_and_credit_balance();
         (!was_posted).then_some(Status::ExistsWithDifferentOpeningBalance)
     }
 }

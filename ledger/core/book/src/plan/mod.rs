@@ -71,7 +71,7 @@ impl TransferPlan {
             BalanceEffect::Post
             | BalanceEffect::Reserve(_)
             | BalanceEffect::Settle { .. }
-            | BalanceEffect::Release { .. } => self.record.ended_id(),
+            | BalanceEffect::Release { .. } => self.record.ended_pending_id(),
         }
     }
 

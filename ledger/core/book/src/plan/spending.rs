@@ -10,7 +10,7 @@ use crate::loan::register::customer_id_of;
 use crate::pendings::Pending;
 use crate::purpose::{PaymentStep, RULE_REMAINDER_TRANSFER_CODE};
 use crate::quantity::{Amount, Timestamp, TransferId};
-use crate::receivables::{DUE_CODE, RECOURSE_CODE};
+use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::reversal::{is_reversal, previous_attempt_id, reversed_payment_id};
 use crate::spending_change::SpendingChange;
 use crate::status::CreateTransferStatus as Status;
@@ -51,7 +51,7 @@ fn is_bank_posting(record: &Transfer) -> bool {
     let code = record.code.get();
     is_bank_generated_id(record.id.get())
         || is_loan_code(code)
-        || matches!(code, DUE_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
+        || matches!(code, CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
 }
 
 fn is_loan_code(code: u16) -> bool {

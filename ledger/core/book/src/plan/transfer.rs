@@ -203,7 +203,11 @@ impl PlanningView<'_> {
         if request.transfer.code.get() == LATE_ENTRY_CODE && self.is_in_closed_period(request) {
             return request.reject_with(Status::PeriodIsClosed);
         }
-        if !debit.flags.with(credit.flags).intersects(AccountFlags::RESTRICTED.with(AccountFlags::EARNS)) {
+        if !debit
+            .flags
+            .with(credit.flags)
+            .intersects(AccountFlags::RESTRICTED.with(AccountFlags::INTEREST_BEARING))
+        {
             return Ok(SpendingKind::Own);
         }
         self.check_spending_restrictions(request, sides, timestamp, amount)
@@ -319,7 +323,7 @@ fn first_invalid_field(transfer: &Transfer) -> Option<Status> {
     if transfer.debit_account_id == transfer.credit_account_id {
         return Some(Status::AccountsMustBeDifferent);
     }
-    if !transfer.ended_id().is_zero() {
+    if !transfer.ended_pending_id().is_zero() {
         return Some(Status::PendingIdMustBeZero);
     }
     if !transfer.flags.contains(TransferFlags::PENDING) {

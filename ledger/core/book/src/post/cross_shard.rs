@@ -19,7 +19,7 @@ impl Book {
         if !is_customer_initiated && self.behaviour().exempts_cross_shard_bank_payments() {
             self.purposes.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
             if let SpendingKind::Reversal(paid_at) = plan.spending
-                && self.accounts.get(plan.debit).flags.contains(AccountFlags::EARNS)
+                && self.accounts.get(plan.debit).flags.contains(AccountFlags::INTEREST_BEARING)
             {
                 self.deposits.details.begin_payment_return(plan.record.id, paid_at.posted);
             }
@@ -63,7 +63,7 @@ impl Book {
     /// Drops an outgoing payment that has moved to another shard together with its payer, leaving no trace
     /// here. Called by the owner of the log, which knows about the move. A payment that already has a record
     /// is left unchanged.
-    pub fn forget_sent(&mut self, id: TransferId) {
+    pub fn discard_moved_payment(&mut self, id: TransferId) {
         let Some(outgoing) = self.pendings.find_in_flight_payment(id).copied() else { return };
         let effect =
             BalanceEffect::Release { reserved: outgoing.transfer.amount, flags: TransferFlags::NONE };

@@ -37,7 +37,8 @@ impl Book {
         if !is_paid || is_by_bank && INTEREST_POSTING_CODES.contains(&plan.record.code.get()) {
             return;
         }
-        let is_deposit = |slot: &AccountSlot| self.accounts.get(*slot).flags.contains(AccountFlags::EARNS);
+        let is_deposit =
+            |slot: &AccountSlot| self.accounts.get(*slot).flags.contains(AccountFlags::INTEREST_BEARING);
         let [debited_deposit, credited_deposit] = [plan.debit, plan.credit]
             .map(|slot| Some(slot).filter(is_deposit).and_then(|slot| self.deposits.index_of_account(slot)));
         let tracks_by_day = self.behaviour().tracks_paid_interest_by_day();

@@ -61,7 +61,7 @@ impl Book {
         if record.flags.contains(TransferFlags::PENDING) {
             self.pendings.open(plan.build_pending());
         }
-        if !record.ended_id().is_zero() {
+        if !record.ended_pending_id().is_zero() {
             self.move_pending_to_resolved(record.pending_id);
         }
     }
@@ -156,7 +156,7 @@ impl Book {
     /// Returns whether a posting may need to update the account's deposit record.
     #[inline]
     fn needs_deposit_update(&self, slot: AccountSlot) -> bool {
-        self.accounts.get(slot).flags.contains(AccountFlags::EARNS)
+        self.accounts.get(slot).flags.contains(AccountFlags::INTEREST_BEARING)
             && !self.deposits.is_up_to_date(slot, self.loans.today())
     }
 

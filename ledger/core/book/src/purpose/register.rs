@@ -16,7 +16,7 @@ pub const PARTIES_MAX: usize = 16;
 
 /// A hold: funds that must stay in an account.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Held {
+pub struct AccountHold {
     /// The amount held. [`Amount::MAX`] means the entire balance.
     pub amount: Amount,
     /// The parties whose approval is needed to release any of it. If empty, a single release operation
@@ -26,7 +26,7 @@ pub struct Held {
     pub(crate) approvals: BTreeMap<AccountId, Amount>,
 }
 
-impl Held {
+impl AccountHold {
     /// Returns the parties whose approval is still missing.
     pub fn missing_approvers(&self) -> impl Iterator<Item = AccountId> + '_ {
         self.released_by.iter().copied().filter(|party| !self.approvals.contains_key(party))
@@ -39,7 +39,7 @@ pub struct AccountRestrictions {
     /// The spending rule, if any.
     pub rule: Option<SpendingRule>,
     /// The holds, by reference.
-    pub holds: BTreeMap<u128, Held>,
+    pub holds: BTreeMap<u128, AccountHold>,
     /// The total spent under the rule.
     pub spent: u128,
     /// Number of payments made under the rule.
@@ -291,7 +291,10 @@ fn read_restrictions(reader: &mut FieldReader<'_>) -> Option<AccountRestrictions
         let released_by = reader.list(PARTIES_MAX, |reader| reader.u128().map(AccountId::new))?;
         let approvals =
             reader.list(PARTIES_MAX, |reader| Some((AccountId::new(reader.u128()?), reader.amount()?)))?;
-        holds.insert(reference, Held { amount, released_by, approvals: approvals.into_iter().collect() });
+        holds.insert(
+            reference,
+            AccountHold { amount, released_by, approvals: approvals.into_iter().collect() },
+        );
     }
     Some(AccountRestrictions {
         rule,
@@ -306,4 +309,4 @@ fn read_restrictions(reader: &mut FieldReader<'_>) -> Option<AccountRestrictions
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::AccountRestrictions as Standing;
+pub use self::{AccountHold as Held, AccountRestrictions as Standing};

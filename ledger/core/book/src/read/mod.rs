@@ -140,7 +140,10 @@ impl Book {
     }
 
     /// Returns an account's spending rule and holds, and its customer's record.
-    pub fn agreed_on(&self, account_id: AccountId) -> Option<(AccountRestrictions, Option<Customer>)> {
+    pub fn restrictions_and_customer(
+        &self,
+        account_id: AccountId,
+    ) -> Option<(AccountRestrictions, Option<Customer>)> {
         let slot = self.accounts.slot_of(account_id)?;
         let (restrictions, customer) =
             (self.purposes.get(slot), self.purposes.customers.owner_of(account_id));

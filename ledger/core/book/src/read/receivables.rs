@@ -9,7 +9,7 @@ use crate::quantity::{AccountId, Amount, Code, TransferId};
 use crate::receivables::register::{Receivables, day_from_number};
 use crate::receivables::tables::{Assignment, FLAG_VALUE_DATED, Hand};
 use crate::receivables::view::{Holding, ReceivableView, to_view};
-use crate::receivables::{DUE_CODE, RECOURSE_CODE};
+use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::transfer::{Transfer, TransferFlags, VALUE_DATE_USER_DATA_MARKER};
 
 impl Book {
@@ -85,7 +85,7 @@ impl Book {
             self.accounts.slot_of(claim.debtor)?;
             let payment = self.build_sale_payment(&assignment);
             let code = match assignment.kind() {
-                Some(Hand::Paid) => DUE_CODE,
+                Some(Hand::Paid) => CLAIM_DUE_PAYMENT_CODE,
                 Some(Hand::Returned) => RECOURSE_CODE,
                 Some(Hand::Confirmed | Hand::Passed | Hand::Sold) | None => return Some(payment),
             };

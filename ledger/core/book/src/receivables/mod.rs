@@ -13,7 +13,7 @@
 //! assigned. History records who held which part and when: each operation as a record that moves no money, and each
 //! payment as a transfer with the claim's id in `user_data_128`.
 //!
-//! **Limits.** A claim has at most [`PARTS_MAX`] parts at a time, totalling at most [`AMOUNT_MAX`] minor
+//! **Limits.** A claim has at most [`CLAIM_PARTS_MAX`] parts at a time, totalling at most [`AMOUNT_MAX`] minor
 //! units. No part can be assigned after the due date.
 
 mod back_links;
@@ -29,7 +29,7 @@ pub mod view;
 
 use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::quantity::{AccountId, Amount, LedgerCode};
-pub use crate::transfer::{DUE_CODE, RECOURSE_CODE};
+pub use crate::transfer::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 
 /// The code of the transfer that pays for a part of a claim.
 pub const SALE_CODE: u16 = 9_422;
@@ -55,9 +55,15 @@ pub fn is_discount_income(account: AccountId) -> bool {
 const INCOME_ROLE: u128 = 0xf6;
 
 /// The codes of all transfers that pay for parts.
-pub const CODES: [u16; 3] = [DUE_CODE, SALE_CODE, RECOURSE_CODE];
+pub const CLAIM_PAYMENT_CODES: [u16; 3] = [CLAIM_DUE_PAYMENT_CODE, SALE_CODE, RECOURSE_CODE];
 
 /// Maximum number of parts of one claim at a time.
-pub const PARTS_MAX: u32 = 10_000;
+pub const CLAIM_PARTS_MAX: u32 = 10_000;
 /// The maximum amount of a claim.
 pub const AMOUNT_MAX: Amount = Amount::new(1 << 62);
+
+// Deprecated names from earlier releases.
+#[doc(hidden)]
+pub use self::{
+    CLAIM_DUE_PAYMENT_CODE as DUE_CODE, CLAIM_PARTS_MAX as PARTS_MAX, CLAIM_PAYMENT_CODES as CODES,
+};

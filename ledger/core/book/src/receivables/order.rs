@@ -28,14 +28,14 @@ pub enum ReceivableAction {
         /// Whether the supplier's account is on another shard and has been verified there.
         is_elsewhere: bool,
         /// The terms for any amount that is unpaid after the due date.
-        late: LateTerms,
+        late: LatePaymentTerms,
     },
     /// A holder assigns a part of the receivable.
-    Pass(Passing),
+    Pass(ReceivableAssignment),
     /// A holder sells a part of the receivable. The new holder pays the price in the same step.
     Sell {
         /// The part being sold.
-        passing: Passing,
+        passing: ReceivableAssignment,
         /// The price that the buyer pays.
         price: Amount,
     },
@@ -50,7 +50,7 @@ pub enum ReceivableAction {
 
 /// The terms agreed for amounts that the debtor does not pay when due.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct LateTerms {
+pub struct LatePaymentTerms {
     /// The penalty interest paid to holders, in millionths per 360-day year.
     pub penalty_rate: u32,
     /// The loan product under which the unpaid parts that the bank holds become a loan to the debtor. Zero means
@@ -58,7 +58,7 @@ pub struct LateTerms {
     pub product_id: ProductId,
 }
 
-impl LateTerms {
+impl LatePaymentTerms {
     /// The denominator of penalty interest: one million times 360 days.
     pub(crate) const PENALTY_RATE_DENOMINATOR: u128 = 360_000_000;
     /// The maximum penalty rate: 1,000 percent per year.
@@ -78,7 +78,7 @@ impl LateTerms {
 
 /// An assignment of part of a receivable from one holder to another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Passing {
+pub struct ReceivableAssignment {
     /// The idempotency key: a retry with the same id is executed only once. The payment of a sale has the
     /// same id.
     pub id: u128,
@@ -135,7 +135,7 @@ impl ReceivableAction {
     }
 
     /// Returns the assignment, if the operation has one.
-    pub fn assignment(&self) -> Option<&Passing> {
+    pub fn assignment(&self) -> Option<&ReceivableAssignment> {
         match self {
             Self::Pass(assignment) | Self::Sell { passing: assignment, .. } => Some(assignment),
             Self::Confirm { .. } | Self::Settle { .. } => None,
@@ -151,7 +151,7 @@ const TAG_SETTLE_ASSIGNMENT: u8 = 4;
 const TAG_CONFIRM_WITH_TERMS: u8 = 5;
 
 impl FieldWriter {
-    fn write_assignment(&mut self, assignment: &Passing) {
+    fn write_assignment(&mut self, assignment: &ReceivableAssignment) {
         self.u128(assignment.id);
         self.u128(assignment.from.get());
         self.u128(assignment.to.get());
@@ -164,7 +164,7 @@ impl FieldWriter {
         self.u128(operation.receivable_id);
         match &operation.act {
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late } => {
-                let has_terms = *late != LateTerms::default();
+                let has_terms = *late != LatePaymentTerms::default();
                 self.u8(if has_terms { TAG_CONFIRM_WITH_TERMS } else { TAG_CONFIRM_CLAIM });
                 self.u128(supplier.get());
                 self.amount(*amount);
@@ -194,8 +194,8 @@ impl FieldWriter {
 }
 
 impl FieldReader<'_> {
-    fn read_assignment(&mut self) -> Option<Passing> {
-        Some(Passing {
+    fn read_assignment(&mut self) -> Option<ReceivableAssignment> {
+        Some(ReceivableAssignment {
             id: self.u128()?,
             from: AccountId::new(self.u128()?),
             to: AccountId::new(self.u128()?),
@@ -214,9 +214,9 @@ impl FieldReader<'_> {
                 due_on: self.day()?,
                 is_elsewhere: self.flag()?,
                 late: if kind == TAG_CONFIRM_CLAIM {
-                    LateTerms::default()
+                    LatePaymentTerms::default()
                 } else {
-                    LateTerms { penalty_rate: self.u32()?, product_id: self.u128()? }
+                    LatePaymentTerms { penalty_rate: self.u32()?, product_id: self.u128()? }
                 },
             },
             TAG_ASSIGN_CLAIM => ReceivableAction::Pass(self.read_assignment()?),
@@ -232,4 +232,6 @@ impl FieldReader<'_> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::ReceivableAction as ReceivableAct;
+pub use self::{
+    LatePaymentTerms as LateTerms, ReceivableAction as ReceivableAct, ReceivableAssignment as Passing,
+};

@@ -1,7 +1,7 @@
 //! Reversals of sales. A reversal sells the same part for the same price in the opposite direction, under an
 //! id derived from that of the original sale.
 
-use super::order::Passing;
+use super::order::ReceivableAssignment;
 use super::register::Receivables;
 use super::tables::{Assignment, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, Hand};
 use crate::quantity::{Amount, TransferId};
@@ -29,7 +29,7 @@ impl Receivables {
 
 impl Assignment {
     /// Creates the assignment for a sale of part of a claim.
-    pub(crate) fn for_sale(claim: u32, request: &Passing, price: Amount) -> Self {
+    pub(crate) fn for_sale(claim: u32, request: &ReceivableAssignment, price: Amount) -> Self {
         let (amount, price) = (request.amount.get(), price.get());
         Self { id: request.id, from: request.from, to: request.to, amount, price, claim, ..Self::default() }
     }

@@ -1,6 +1,6 @@
 //! The record types that store receivables.
 
-use super::order::LateTerms;
+use super::order::LatePaymentTerms;
 use crate::pages::{PagedTable, TieredTable, per_page};
 use crate::quantity::{AccountId, LedgerCode};
 use fen_terms::named;
@@ -85,8 +85,8 @@ impl Claim {
         Self { held: [half(held), half(held >> 32)], ..self }
     }
 
-    pub(crate) fn late_terms(&self) -> LateTerms {
-        LateTerms { penalty_rate: self.penalty_rate, product_id: self.product }
+    pub(crate) fn late_terms(&self) -> LatePaymentTerms {
+        LatePaymentTerms { penalty_rate: self.penalty_rate, product_id: self.product }
     }
 }
 

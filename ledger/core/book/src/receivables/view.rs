@@ -1,6 +1,6 @@
 //! The view of a receivable that queries return.
 
-use super::order::LateTerms;
+use super::order::LatePaymentTerms;
 use super::register::day_from_number;
 use super::tables::{Assignment, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE, Hand};
 use crate::loan::classes::Class;
@@ -27,7 +27,7 @@ pub struct ReceivableView {
     /// The last day for payment.
     pub due_on: Day,
     /// The terms for any amount that is unpaid after the due date.
-    pub late: LateTerms,
+    pub late: LatePaymentTerms,
     /// The number of days past due, as of the business date.
     pub days_past_due: u32,
     /// The risk class, using the days-past-due thresholds of loans.

@@ -273,7 +273,7 @@ impl Harness {
     fn evict_oldest_chunk(&mut self) {
         let oldest = self.book.tail().full_chunks().next().map(|chunk| chunk.number);
         if let Some(number) = oldest {
-            self.book.forget_chunk(number);
+            self.book.evict_sealed_chunk(number);
         }
     }
 

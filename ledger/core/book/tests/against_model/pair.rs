@@ -2,8 +2,8 @@
 
 use super::crash::SimulatedDisk;
 use fen_book::{
-    Account, AccountFilter, AccountFlags, AccountId, BalanceLine, Book, Chunk, Command, Named, Prefetch,
-    QueryFilter, Reply, Timestamp, Transfer, TransferFlags, TransferId,
+    Account, AccountFilter, AccountFlags, AccountId, BalanceLine, Book, Chunk, Command, Prefetch,
+    QueryFilter, ReferencedKeys, Reply, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_model::Model;
 use std::collections::BTreeMap;
@@ -49,7 +49,7 @@ impl SealedChunks {
     /// Prefetches the records that a command needs, as storage would.
     pub(crate) fn prefetch(&self, command: &Command<'_>) -> Prefetch {
         let mut prefetch = Prefetch::empty();
-        let referenced = Named::by(command);
+        let referenced = ReferencedKeys::by(command);
         for id in referenced.ids.iter().chain(&referenced.pending_ids) {
             if let Some(record) = self.records.get(id) {
                 prefetch.add_record(*record);
@@ -207,7 +207,7 @@ impl BookAndModel {
     pub(crate) fn seal_oldest_chunk(&mut self) {
         let oldest = self.book.tail().full_chunks().next().cloned();
         if let Some(chunk) = oldest {
-            self.book.forget_chunk(chunk.number);
+            self.book.evict_sealed_chunk(chunk.number);
             self.sealed.add(chunk);
         }
     }

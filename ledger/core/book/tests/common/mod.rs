@@ -15,7 +15,8 @@ impl InMemoryCheckpoint {
     /// Takes an incremental checkpoint of the book.
     pub(crate) fn checkpoint(&mut self, book: &mut Book, pages_max: usize) {
         let frozen = book.freeze();
-        let rewritten_tables: Vec<u16> = Table::OF_OPEN_CHUNK.iter().map(|table| table.number()).collect();
+        let rewritten_tables: Vec<u16> =
+            Table::REWRITTEN_BY_EVERY_CHECKPOINT.iter().map(|table| table.number()).collect();
         self.pages.retain(|(table, _), _| !rewritten_tables.contains(table));
         let mut store = |pages: Vec<fen_book::snapshot::TablePage>| {
             for page in pages {

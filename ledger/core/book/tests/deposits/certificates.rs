@@ -6,7 +6,7 @@ use super::*;
 fn certificate_pays_at_maturity_and_less_on_early_withdrawal() {
     let certificate = DepositTerms {
         term: Some(Term::Months(36)),
-        early: Some(Early {
+        early: Some(EarlyWithdrawalTerms {
             way: EarlyWay::OtherRate,
             annual_rate: AnnualRate::parse("0.365"),
             less: AnnualRate::ZERO,
@@ -57,7 +57,7 @@ fn certificate_pays_at_maturity_and_less_on_early_withdrawal() {
 
 #[test]
 fn paid_certificate_interest_can_be_withdrawn_any_time() {
-    let early = Early {
+    let early = EarlyWithdrawalTerms {
         way: EarlyWay::OtherRate,
         annual_rate: AnnualRate::parse("0.365"),
         less: AnnualRate::ZERO,

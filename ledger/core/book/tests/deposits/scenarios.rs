@@ -8,10 +8,10 @@ use fen_book::agreement::command::{AgreementAction, Correction};
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::reversal::reversal_id;
 use fen_deposits::{
-    AnnualRate, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, Counting, Deposit,
-    DepositTerms, Early, EarlyWay, HeldRate, IntroductoryRates, Minimum, MinimumBy, Movement, Overdraft,
-    Posting, PostingEvery, RateChange, RoundingUnit, RunningDeposit, TakenBack, Term, Tier, TierRule,
-    Withholding, interest_with_reversals,
+    AnnualRate, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, Deposit, DepositDayCount,
+    DepositTerms, EarlyWay, EarlyWithdrawalTerms, HeldRate, IntroductoryRates, MinimumBalance, MinimumBy,
+    Movement, Overdraft, Posting, PostingEvery, RateChange, ReversedPayment, RoundingUnit, RunningDeposit,
+    Term, Tier, TierRule, Withholding, interest_with_reversals,
 };
 use fen_terms::{Day, DayCount, Money, Percent, RoundingMode};
 use proptest::prelude::*;
@@ -80,11 +80,11 @@ fn savings() -> impl Strategy<Value = DepositTerms> {
             change_rule: rates.3,
             introductory: rates.4.map(|(months, tiers)| IntroductoryRates { months, tiers }),
             balance,
-            minimum: minimum.map(|(amount, by)| Minimum { amount: Money::new(amount), by }),
+            minimum: minimum.map(|(amount, by)| MinimumBalance { amount: Money::new(amount), by }),
             overdraft: overdraft
                 .map(|(annual_rate, free, _)| Overdraft { annual_rate, free: Money::new(free) }),
             charged_overdraft: overdraft.map_or(ChargedOverdraft::BeyondFree, |(.., charged)| charged),
-            day_count: Counting::Days(count),
+            day_count: DepositDayCount::Days(count),
             compounding,
             posting: Posting {
                 every: if follows_months && is_short { PostingEvery::Month } else { every },
@@ -112,7 +112,7 @@ fn lifetime_balance(terms: &DepositTerms, movements: &[(Day, i128)], closed_on: 
 /// Returns the final balance by the whole-lifetime calculation, with some payments reversed.
 fn lifetime_balance_with_reversals(
     terms: &DepositTerms,
-    (movements, reversals): (&[(Day, i128)], &[TakenBack]),
+    (movements, reversals): (&[(Day, i128)], &[ReversedPayment]),
     closed_on: Day,
 ) -> i128 {
     let movement = |(on, amount): &(Day, i128)| Movement { on: *on, amount: *amount, booked_on: None };
@@ -172,10 +172,10 @@ impl MovementLog {
         self.reversals.iter().any(|(paid, reversal)| [*paid, *reversal].contains(&index))
     }
 
-    fn reversals(&self) -> Vec<TakenBack> {
+    fn reversals(&self) -> Vec<ReversedPayment> {
         let pairs = self.reversals.iter().map(|(paid, reversal)| {
             let ((paid_on, amount), (back_on, _)) = (self.movements[*paid], self.movements[*reversal]);
-            TakenBack { paid_on, back_on, amount }
+            ReversedPayment { paid_on, back_on, amount }
         });
         pairs.collect()
     }
@@ -296,7 +296,7 @@ proptest! {
         is_specified in any::<bool>(),
     ) {
         let terms = DepositTerms {
-            day_count: Counting::Days(count),
+            day_count: DepositDayCount::Days(count),
             compounding: Compounding::None,
             posting: Posting { every, last_day: None, booked },
             ..DepositTerms::simple(AnnualRate::parse("12").unwrap())
@@ -326,7 +326,9 @@ proptest! {
         days_to_close in 1_i64..300,
     ) {
         let rate = |text| AnnualRate::parse(text).unwrap();
-        let early = Early { way, annual_rate: Some(rate("0.5")), less: rate("0.1"), days: 30, part: None };
+        let early = EarlyWithdrawalTerms {
+            way, annual_rate: Some(rate("0.5")), less: rate("0.1"), days: 30, part: None
+        };
         let terms = DepositTerms {
             term: Some(Term::Months(12)),
             early: Some(early),

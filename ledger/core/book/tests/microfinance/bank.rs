@@ -8,7 +8,7 @@ use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::product::Product;
 use fen_book::microfinance::view::TakingsLoanSummary;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
-use fen_book::reversal::further_reversal_id;
+use fen_book::reversal::reversal_id_after_rejections;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Behaviour, Book, BusinessDate, Code, Command, LedgerCode,
     Prefetch, Reply, Timestamp, Transfer, TransferId,
@@ -52,7 +52,7 @@ pub(super) fn product() -> Product {
 
 pub(super) fn reversal(sale: &Transfer, rejected: u64) -> Transfer {
     Transfer {
-        id: further_reversal_id(sale.id, rejected),
+        id: reversal_id_after_rejections(sale.id, rejected),
         debit_account_id: sale.credit_account_id,
         credit_account_id: sale.debit_account_id,
         amount: sale.amount,
@@ -75,7 +75,7 @@ impl Bank {
     /// Creates a bank with a cash account and the given accounts, which cannot be overdrawn.
     pub(super) fn new(product: Product, accounts: impl IntoIterator<Item = u128>) -> Self {
         let mut book = Book::new();
-        book.set_behaviour(Behaviour::NEWEST);
+        book.set_behaviour_version(Behaviour::NEWEST);
         let mut bank = Self { book, today: -1, last_id: 1 << 40, pages: InMemoryCheckpoint::default() };
         bank.open(AccountId::new(CASH), AccountFlags::NONE);
         for id in accounts {

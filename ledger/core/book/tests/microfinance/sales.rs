@@ -1,7 +1,7 @@
 //! Sales in every form, their reversal, and the rejection of invalid loans.
 
 use super::bank::{Bank, CASH, LEDGER, PRODUCT, day, product, reversal, square_loans_example_terms};
-use fen_book::clearing::{arriving, clearing_account, decided, sent};
+use fen_book::clearing::{clearing_account, incoming_leg, outgoing_reservation, reservation_outcome};
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
@@ -81,19 +81,19 @@ fn sale_from_another_shard_repays_and_stands_if_its_reversal_is_rejected() {
         bank.open(clearing, AccountFlags::NONE);
     }
     let step = |bank: &mut Bank, transfer: Transfer| {
-        bank.book.moves_between_shards();
+        bank.book.allow_cross_shard_steps();
         assert_eq!(bank.post(&[transfer]), ["created"]);
         bank.restart();
     };
     let sale = bank.transfer(REMOTE_CUSTOMER, VENDOR, 10_000);
-    step(&mut bank, arriving(&sale, incoming));
+    step(&mut bank, incoming_leg(&sale, incoming));
     assert_eq!(repaid_and_balance(&bank), (1_300, 8_700));
     let rejected = Err(CreateTransferStatus::CreditAccountAlreadyClosed);
     for (attempt, decision, expected) in [(0, rejected, (1_300, 8_700)), (1, Ok(sale.amount), (0, 0))] {
-        let reservation = sent(&reversal(&sale, attempt), outgoing);
+        let reservation = outgoing_reservation(&reversal(&sale, attempt), outgoing);
         step(&mut bank, reservation);
         assert_eq!(repaid_and_balance(&bank), (0, 10_000));
-        step(&mut bank, decided(&reservation, decision));
+        step(&mut bank, reservation_outcome(&reservation, decision));
         assert_eq!(repaid_and_balance(&bank), expected);
     }
 }

@@ -9,14 +9,16 @@ use fen_book::decision::score::{Score, ScoreScale};
 use fen_book::decision::{CreditDecision, DecisionCause, DecisionOutcome};
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_book::deposit::sweep::Sweep;
-use fen_book::loan::order::{Facts, LoanAction, Opening};
+use fen_book::loan::order::{LoanAction, Opening, OriginationData};
 use fen_book::purpose::rule::SpendingRule;
-use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+use fen_book::receivables::order::{
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+};
 use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Code, Command, LedgerCode, TransferId};
 use fen_deposits::{
-    AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, Compounding, Counting,
-    DepositTerms, Early, EarlyWay, MaturedOn, Minimum, MinimumBy, Overdraft, Posting, PostingEvery,
-    RateChange, RoundedEach, Term, Tier, TierRule, Withholding,
+    AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, Compounding, DepositDayCount,
+    DepositTerms, EarlyWay, EarlyWithdrawalTerms, MaturedOn, MinimumBalance, MinimumBy, Overdraft, Posting,
+    PostingEvery, RateChange, RoundedEach, Term, Tier, TierRule, Withholding,
 };
 use fen_terms::{DayCount, Money, Percent, RoundingMode};
 
@@ -54,11 +56,12 @@ impl Bank {
             terms.compounding = rng.choose(Compounding::ALL);
             terms.backdated = rng.choose(Backdated::ALL);
             terms.rounding.each = rng.choose(RoundedEach::ALL);
-            terms.day_count = rng.choose(&[Counting::Months, Counting::Days(DayCount::Actual360)]);
+            terms.day_count =
+                rng.choose(&[DepositDayCount::Months, DepositDayCount::Days(DayCount::Actual360)]);
         }
         if rng.once_in(4) {
             let by = rng.choose(MinimumBy::ALL);
-            terms.minimum = Some(Minimum { amount: Money::new(1_000), by });
+            terms.minimum = Some(MinimumBalance { amount: Money::new(1_000), by });
         }
         terms.whole_units = rng.once_in(5).then(|| Money::new(100));
         self.add_optional_terms(&mut terms);
@@ -85,7 +88,7 @@ impl Bank {
             let matures_on = self.day().plus_days(60).unwrap();
             terms.term =
                 Some(self.rng.choose(&[Term::Months(1), Term::Months(3), Term::MaturesOn(matures_on)]));
-            let early = Early {
+            let early = EarlyWithdrawalTerms {
                 way: self.rng.choose(EarlyWay::ALL),
                 annual_rate: None,
                 less: self.annual_rate(),
@@ -156,7 +159,7 @@ impl Bank {
     }
 
     fn receivable(&mut self) -> ReceivableOrder {
-        let assignment = Passing {
+        let assignment = ReceivableAssignment {
             id: self.id(),
             from: self.account(),
             to: self.account(),
@@ -170,8 +173,8 @@ impl Bank {
                 amount: self.amount(),
                 due_on: self.day().plus_days(i64::try_from(self.rng.below(60)).unwrap()).unwrap(),
                 is_elsewhere: self.rng.once_in(9),
-                late: LateTerms {
-                    penalty_rate: self.rng.choose(&[0, 180_000, LateTerms::PENALTY_RATE_MAX]),
+                late: LatePaymentTerms {
+                    penalty_rate: self.rng.choose(&[0, 180_000, LatePaymentTerms::PENALTY_RATE_MAX]),
                     product_id: self.rng.choose(&[0, PRODUCTS[0], PRODUCTS[1], 999]),
                 },
             },
@@ -278,7 +281,7 @@ impl Bank {
         let mut decision = self.decision();
         decision.outcome = DecisionOutcome::Approve;
         let account_id = AccountId::new(2);
-        let facts = Facts { decision: decision.id, ..Facts::default() };
+        let facts = OriginationData { decision: decision.id, ..OriginationData::default() };
         let amount = if self.rng.once_in(9) { self.amount() } else { decision.amount };
         let opening = Opening { account_id, amount, facts, ..self.opening() };
         let order = self.loan_order(LoanAction::Disburse(Box::new(opening)));

@@ -8,7 +8,7 @@ use fen_book::loan::event::ChargeKind;
 use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 use fen_book::loan::holidays::{Holidays, Roll};
 use fen_book::loan::money::{Component, Money};
-use fen_book::loan::order::{DUE, Facts, LoanAction, LoanOrder, Opening, Reschedule};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOrder, Opening, OriginationData, Reschedule};
 use fen_book::loan::product::{Funder, Limits, LineKind, Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::subsidy::{Compensation, Subsidy};
@@ -147,7 +147,7 @@ impl Bank {
             account_id: borrower,
             amount: self.amount(),
             terms: if self.rng.once_in(20) { self.terms() } else { SpecifiedTerms::default() },
-            facts: Facts::default(),
+            facts: OriginationData::default(),
         }
     }
 
@@ -190,7 +190,7 @@ impl Bank {
             0 => LoanAction::OpenLine(Box::new(self.opening())),
             1..=6 => LoanAction::Disburse(Box::new(self.opening())),
             7..=10 => {
-                let amount = if self.rng.once_in(3) { DUE } else { amount };
+                let amount = if self.rng.once_in(3) { ALL_AMOUNTS_DUE } else { amount };
                 LoanAction::Repay {
                     account_id,
                     amount,

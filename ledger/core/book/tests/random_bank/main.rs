@@ -51,7 +51,7 @@ impl Bank {
         let mut book = Book::new();
         let newest = u64::from(Behaviour::NEWEST.get());
         let version = if rng.once_in(3) { 1 + rng.below(newest) } else { newest };
-        book.set_behaviour(Behaviour::new(u16::try_from(version).unwrap()));
+        book.set_behaviour_version(Behaviour::new(u16::try_from(version).unwrap()));
         let mut bank = Self { book, rng, ids: vec![1], events: vec![1], replies: Vec::new(), is_verbose };
         bank.open_accounts();
         bank.fund_accounts();

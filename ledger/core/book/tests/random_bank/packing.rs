@@ -25,8 +25,9 @@ fn query_results(bank: &Bank) -> Vec<String> {
     let (book, accounts) = (&bank.book, bank.book.accounts());
     let mut results = vec![format!("{:?}", book.portfolio())];
     for id in ACCOUNTS.map(AccountId::new) {
-        let stored =
-            accounts.any_slot_of(id).map(|slot: AccountSlot| (accounts.read(slot), accounts.get(slot)));
+        let stored = accounts
+            .slot_including_unserved(id)
+            .map(|slot: AccountSlot| (accounts.read(slot), accounts.get(slot)));
         results.push(format!(
             "{:?} {:?} {stored:?}",
             book.position(id),
@@ -37,7 +38,7 @@ fn query_results(bank: &Bank) -> Vec<String> {
         results.push(format!(
             "{:?} {}",
             book.loans().borrower_account(id, accounts),
-            book.loans().holds_event(id)
+            book.loans().contains_event(id)
         ));
     }
     results

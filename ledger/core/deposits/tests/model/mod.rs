@@ -53,20 +53,24 @@ fn months_of(every: PostingEvery) -> Option<u32> {
 }
 
 /// Returns the fraction of the annual rate that a day accrues.
-fn day_year_fraction(count: Counting, day: Day) -> Fraction {
+fn day_year_fraction(count: DepositDayCount, day: Day) -> Fraction {
     let day_ordinal = |day: Day| {
         let (year, month, day_of_month) = day.ymd();
         i128::from(year) * 360 + i128::from(month) * 30 + i128::from(day_of_month.min(30))
     };
     let next = day.plus_days(1).unwrap();
     let (days, year) = match count {
-        Counting::Days(DayCount::Actual365) => (1, 365),
-        Counting::Days(DayCount::Actual360) => (1, 360),
-        Counting::Days(DayCount::Actual364) => (1, 364),
-        Counting::Days(DayCount::ActualActual) => (1, if is_leap_year(day.ymd().0) { 366 } else { 365 }),
-        Counting::Days(DayCount::Thirty360) => (day_ordinal(next) - day_ordinal(day), 360),
-        Counting::Days(DayCount::Thirty365) => (day_ordinal(next) - day_ordinal(day), 365),
-        Counting::Days(DayCount::BondBasis | DayCount::EurobondBasis) | Counting::Months => unreachable!(),
+        DepositDayCount::Days(DayCount::Actual365) => (1, 365),
+        DepositDayCount::Days(DayCount::Actual360) => (1, 360),
+        DepositDayCount::Days(DayCount::Actual364) => (1, 364),
+        DepositDayCount::Days(DayCount::ActualActual) => {
+            (1, if is_leap_year(day.ymd().0) { 366 } else { 365 })
+        }
+        DepositDayCount::Days(DayCount::Thirty360) => (day_ordinal(next) - day_ordinal(day), 360),
+        DepositDayCount::Days(DayCount::Thirty365) => (day_ordinal(next) - day_ordinal(day), 365),
+        DepositDayCount::Days(DayCount::BondBasis | DayCount::EurobondBasis) | DepositDayCount::Months => {
+            unreachable!()
+        }
     };
     integer(days) / integer(year)
 }

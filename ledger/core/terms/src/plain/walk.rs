@@ -14,7 +14,7 @@ const ROUNDING_UNIT_MAX: Money = Money::new(1 << 60);
 
 /// A cursor over the instalments of one loan.
 #[derive(Clone, Debug)]
-pub struct Walk<'a> {
+pub struct InstalmentCursor<'a> {
     plain: &'a Plain,
     /// The level instalment, or the constant principal part of each row.
     regular: Money,
@@ -29,7 +29,7 @@ pub struct Walk<'a> {
 impl Plain {
     /// Starts the schedule of one loan. Returns `None` if there is no schedule or a value overflows, as in
     /// [`Plain::rows`].
-    pub fn walk(&self, principal: Money, disbursed_on: Day) -> Option<Walk<'_>> {
+    pub fn walk(&self, principal: Money, disbursed_on: Day) -> Option<InstalmentCursor<'_>> {
         if principal.is_zero() || principal > Money::PRINCIPAL_MAX {
             return None;
         }
@@ -41,7 +41,7 @@ impl Plain {
             Amortisation::InterestOnly | Amortisation::Bullet => Money::ZERO,
         };
         let due_days = DueDays::after(disbursed_on, self.period);
-        Some(Walk {
+        Some(InstalmentCursor {
             plain: self,
             regular,
             disbursed_on,
@@ -76,7 +76,7 @@ impl Plain {
     }
 }
 
-impl Walk<'_> {
+impl InstalmentCursor<'_> {
     /// Returns the next row, or `None` after the last one or if a value overflows.
     pub fn step(&mut self) -> Option<Instalment> {
         let plain = self.plain;

@@ -54,7 +54,7 @@ impl SegmentEntries {
         let is_in_range = other_runs.is_some_and(|runs| self.try_add_range(block, records, runs));
         for (position, record) in (first..).zip(records) {
             let id = if is_in_range { TransferId::ZERO } else { record.id };
-            self.add_record_keys(position, id, record.ended_id());
+            self.add_record_keys(position, id, record.ended_pending_id());
         }
     }
 

@@ -8,7 +8,7 @@ use super::directory::SegmentDirectory;
 use super::zone::{ValueSpan, ZoneMap};
 use super::{ACCOUNTS_PER_PAGE, ACCOUNTS_PER_SEGMENT_MAX, FORMAT_VERSION, MAGIC, RECORDS_PER_BLOCK};
 use fen_book::{
-    AccountId, AccountSlot, Amount, CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartPost, Transfer,
+    AccountId, AccountSlot, Amount, CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartialPost, Transfer,
 };
 
 /// Encodes a full chunk. `account_ids` holds the ids of the accounts in `chunk.touches`, in the same order.
@@ -149,7 +149,7 @@ struct SegmentEncoder<'a> {
     references: Vec<[u32; 2]>,
     postings: AccountBlockLists,
     /// The partial posts that have not been encoded yet.
-    part_posts: &'a [PartPost],
+    part_posts: &'a [PartialPost],
 }
 
 impl<'a> SegmentEncoder<'a> {

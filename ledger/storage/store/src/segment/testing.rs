@@ -3,7 +3,7 @@
 use super::usize_to_u32;
 use fen_book::{
     Account, AccountId, AccountSlot, Amount, CHUNK_RECORDS, Chunk, Code, LedgerCode, NO_SLOT, OpeningBalance,
-    PartPost, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
+    PartialPost, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use std::collections::{BTreeMap, VecDeque};
 
@@ -148,8 +148,11 @@ impl TestChunkGenerator {
             let (mut record, released) = self.next_record();
             record.timestamp = Timestamp::new(self.timestamp);
             if released > record.amount {
-                let part =
-                    PartPost { pending_amount: released, position: usize_to_u32(position), reserved: [0; 3] };
+                let part = PartialPost {
+                    pending_amount: released,
+                    position: usize_to_u32(position),
+                    reserved: [0; 3],
+                };
                 chunk.part_posts.push(part);
             }
             let mut slots = [NO_SLOT; 2];

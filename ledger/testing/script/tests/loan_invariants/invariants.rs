@@ -297,7 +297,7 @@ fn past_interest_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult {
             * daily_cost_percent_max(step.product)
             / 100;
         let in_time = after.rows.iter().filter(|row| row.due_on >= after.as_of);
-        let in_time = in_time.map(|row| row.outstanding().principal - row.credited_open()).sum();
+        let in_time = in_time.map(|row| row.outstanding().principal - row.unpaid_credited_principal()).sum();
         let borrower_percent = if step.product.subsidy.is_some() { 42 } else { 85 };
         let charged_days =
             interest_free_until(step.after).map_or(days, |end| end.days_until(after.as_of).clamp(0, days));

@@ -57,7 +57,7 @@ fn different_allowed_rate(loan: &InvariantCheckedLoan) -> String {
     let (rng, view) = (&mut Rng(0), &loan.state.view);
     let is_allowed = |rate: &&str| {
         let percent = fen_terms::Percent::parse(rate).unwrap();
-        percent != view.rate.percent && !loan.scenario.product.is_rate_outside(percent)
+        percent != view.rate.percent && !loan.scenario.product.is_rate_outside_band(percent)
     };
     std::iter::repeat_with(|| random_rate(rng, view)).find(is_allowed).unwrap().to_owned()
 }

@@ -77,7 +77,8 @@ impl Bank {
     /// Takes an incremental checkpoint, and returns the bank that it restores.
     pub(super) fn restore_from_checkpoint(&mut self) -> Self {
         let frozen = self.book.freeze();
-        let rewritten = fen_book::snapshot::Table::OF_OPEN_CHUNK.map(fen_book::snapshot::Table::number);
+        let rewritten =
+            fen_book::snapshot::Table::REWRITTEN_BY_EVERY_CHECKPOINT.map(fen_book::snapshot::Table::number);
         self.pages.retain(|(table, _), _| !rewritten.contains(table));
         let mut pages = frozen.pages;
         while self.book.has_frozen() {

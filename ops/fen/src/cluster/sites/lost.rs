@@ -105,7 +105,7 @@ impl LostRecords {
                 let absent = transfers.into_iter().zip(found).filter(|(_, found)| found.is_none());
                 missing.extend(absent.map(|(transfer, _)| (transfer.id, transfer)));
             }
-            let opened = page.accounts.iter().map(|id| AccountId::new(records::wide(Some(*id))));
+            let opened = page.accounts.iter().map(|id| AccountId::new(records::u128_from_wire(Some(*id))));
             let opened = accounts_to_reopen(opened, &mut seen_accounts);
             if !opened.is_empty() {
                 let found = successor.lookup_accounts(&opened).await.map_err(client_failure)?;
@@ -113,7 +113,7 @@ impl LostRecords {
                     opened.into_iter().zip(found).filter(|(_, found)| found.is_none()).map(|(id, _)| id),
                 );
             }
-            expired.extend(page.expired.iter().map(|id| TransferId::new(records::wide(Some(*id)))));
+            expired.extend(page.expired.iter().map(|id| TransferId::new(records::u128_from_wire(Some(*id)))));
             lost.other_commands += page.others;
             if page.is_end {
                 lost.classify_missing_transfers(missing, expired);

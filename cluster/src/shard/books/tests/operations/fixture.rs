@@ -322,7 +322,8 @@ impl OperationFixture {
         };
         let signed = |sum: u128| i128::try_from(sum).unwrap();
         let home = self.bank.home_shard_index(self.anna);
-        let (agreements, record) = self.bank.shards[home].shard().book().agreed_on(self.anna).unwrap();
+        let (agreements, record) =
+            self.bank.shards[home].shard().book().restrictions_and_customer(self.anna).unwrap();
         let claims = self.bank.shards.iter().flat_map(|books| books.shard().book().receivables_of(self.anna));
         let parts = claims.flat_map(|claim| claim.holdings);
         let annas_parts = parts.filter(|part| part.account_id == self.anna && !part.is_under_way);

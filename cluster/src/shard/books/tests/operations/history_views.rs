@@ -5,7 +5,7 @@ use super::*;
 use fen_book::{Account, BusinessDate};
 use fen_ledger::export::{self, ExportPageRequest, ExportRequest, RecordKind};
 use fen_ledger::feed::{self, Change, FeedRequest};
-use fen_ledger::past::Past;
+use fen_ledger::past::HistorySource;
 use fen_ledger::reports::{accounts, trial_balance_as_of};
 use fen_ledger::statement::statement;
 use fen_ledger::{Direction, LedgerResult, Period, StatementQuery};
@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 /// A shard's ledger, queried between two commands.
 struct ShardHistory<'a>(&'a ShardLedger);
 
-impl Past for ShardHistory<'_> {
+impl HistorySource for ShardHistory<'_> {
     fn look<T: Send + 'static>(
         &self,
         look: impl FnOnce(&fen_book::Book) -> T + Send + 'static,

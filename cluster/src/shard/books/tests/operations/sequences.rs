@@ -6,7 +6,7 @@ use super::requests::request_for;
 use super::*;
 use fen_api::wire;
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::reversal::{further_reversal_id, reversal_id};
+use fen_book::reversal::{reversal_id, reversal_id_after_rejections};
 use prost::Message;
 
 /// Builds a payment's reversal, as `fen reverse` does.
@@ -49,7 +49,7 @@ fn failed_reversal_succeeds_once_funds_are_available() {
             )),
             Status::Created
         );
-        let next = Transfer { id: further_reversal_id(paid.id, 1), user_data_64: 1, ..first };
+        let next = Transfer { id: reversal_id_after_rejections(paid.id, 1), user_data_64: 1, ..first };
         for expected in [Status::Created, Status::Exists] {
             assert_eq!(fixture.bank.submit_transfer(next), expected, "{layout:?}");
             assert_eq!(fixture.observe_state(), before, "{layout:?}");

@@ -16,7 +16,7 @@ use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_deposits::{
     Compounding, Deposit, DepositStatus, InterestPosting, MaturedOn, Movement, PeriodEnd, PostingKind,
-    interest_on_principal, interest_on_principal_before_fifth,
+    interest_on_principal, interest_on_principal_before_version_5,
 };
 use fen_terms::Day;
 
@@ -153,7 +153,7 @@ impl Book {
         if self.behaviour().pays_interest_on_any_balance() {
             interest_on_principal(deposit)
         } else {
-            interest_on_principal_before_fifth(deposit)
+            interest_on_principal_before_version_5(deposit)
         }
     }
 

@@ -38,7 +38,7 @@ impl Book {
         last: Timestamp,
         prefetch: &Prefetch,
     ) -> Status {
-        if let Some(status) = product.first_contradiction() {
+        if let Some(status) = product.first_validation_error() {
             return status;
         }
         if let Err(status) = product.terms.check_end()
@@ -62,7 +62,10 @@ impl Book {
             {
                 return Status::Terms(DepositStatus::TermMissing);
             }
-            None if accounts.iter().any(|account| self.accounts.any_slot_of(account.id).is_some()) => {
+            None if accounts
+                .iter()
+                .any(|account| self.accounts.slot_including_unserved(account.id).is_some()) =>
+            {
                 return Status::ControlAccountExists;
             }
             Some(_) | None => {}
@@ -135,7 +138,7 @@ impl Book {
         self.deposits.schedule_processing_day(index, next_processing_day);
         self.deposits.schedule_dormancy_check(index);
         let account = self.accounts.get_mut(slot);
-        account.flags = account.flags.with(AccountFlags::EARNS);
+        account.flags = account.flags.with(AccountFlags::INTEREST_BEARING);
         Status::Created
     }
 
@@ -231,7 +234,7 @@ impl Book {
         record.state = state;
         record.from = today.number();
         let account = self.accounts.get_mut(slot);
-        account.flags = account.flags.without(AccountFlags::EARNS);
+        account.flags = account.flags.without(AccountFlags::INTEREST_BEARING);
         Status::Created
     }
 }

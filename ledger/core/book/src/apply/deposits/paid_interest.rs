@@ -5,7 +5,7 @@ use crate::book::Book;
 use crate::deposit::paid_interest::{NonEarningInterestState, ValueDateChange};
 use crate::deposit::register::{day_from_number, holder_balance};
 use crate::quantity::{Timestamp, TransferId};
-use fen_deposits::TakenBack;
+use fen_deposits::ReversedPayment;
 use fen_terms::Day;
 
 impl Book {
@@ -118,7 +118,7 @@ impl Book {
             return;
         }
         let Some(paid) = self.deposits.non_earning_interest_state(index) else { return };
-        let reversal = TakenBack { paid_on: paid_on.max(opened_on), back_on: today, amount };
+        let reversal = ReversedPayment { paid_on: paid_on.max(opened_on), back_on: today, amount };
         let paid = paid.with_payment_reversed(self.value_dated_balance(index), payment.get(), reversal);
         self.deposits.store_paid_interest(index, &paid);
         self.refresh_uncompounded_interest(index);

@@ -15,7 +15,7 @@ use crate::loan::codes::DAY_END_CODE;
 use crate::loan::compact::CompactLoanChange;
 use crate::loan::control::Position;
 use crate::loan::day_end::{
-    CHUNK_LOANS, DAYS_AT_ONCE_MAX, DayEndReply, PRODUCT_ACCRUALS_PER_WORK_UNIT, TIMESTAMPS_PER_CHUNK,
+    CHUNK_LOANS, DAYS_PER_DAY_END_MAX, DayEndReply, PRODUCT_ACCRUALS_PER_WORK_UNIT, TIMESTAMPS_PER_CHUNK,
 };
 use crate::loan::loans::ProductVersions;
 use crate::loan::money::Money;
@@ -59,7 +59,7 @@ impl Book {
             let status = if was_recording { LoanStatus::Created } else { LoanStatus::DayAlreadyClosed };
             return reply(self, status, true, 0);
         }
-        let skips_too_far = |today: Day| i64::from(today.days_until(target)) > DAYS_AT_ONCE_MAX;
+        let skips_too_far = |today: Day| i64::from(today.days_until(target)) > DAYS_PER_DAY_END_MAX;
         if self.loans.business_date.is_some_and(skips_too_far) {
             return reply(self, LoanStatus::DayMustFollowBusinessDate, true, 0);
         }

@@ -18,7 +18,7 @@ use crate::loan::command::{DECODE_INVARIANT_MESSAGE, LoanCommand, LoanOperationD
 use crate::loan::compact::PrecalculatedRepayment;
 use crate::loan::control::{Position, Role, control_account};
 use crate::loan::money::Money;
-use crate::loan::order::{DUE, LoanAction, LoanOrder};
+use crate::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOrder};
 use crate::loan::product::Product;
 use crate::loan::product_status::ProductStatus;
 use crate::loan::register::LoanSlot;
@@ -184,7 +184,7 @@ impl Book {
     /// allows partial collection, uses the available balance.
     fn resolve_due_amount(&self, operation: &mut LoanOrder) {
         let LoanAction::Repay { account_id, amount, .. } = &mut operation.act else { return };
-        if *amount != DUE {
+        if *amount != ALL_AMOUNTS_DUE {
             return;
         }
         if let Some(event) = self.loans.register.events.find_slot(operation.id) {

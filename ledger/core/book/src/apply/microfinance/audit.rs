@@ -5,7 +5,7 @@ use crate::book::Book;
 use crate::loan::classes::Class;
 use crate::loan::control::{Position, Role};
 use crate::loan::money::Money;
-use crate::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice};
+use crate::loan::portfolio::{AGEING_BUCKETS, Portfolio, ProductPortfolio, Slice};
 use crate::loan::product::ProductId;
 use crate::loan::register::{BorrowerKey, customer_id_of};
 use crate::microfinance::view::TakingsLoanSummary;
@@ -29,7 +29,7 @@ fn add_to_portfolio_slices(
 ) {
     let (days_past_due, class, stage, is_non_accrual) = classification;
     let class = Class::ALL.iter().position(|candidate| *candidate == class);
-    let age = AGEING.iter().position(|(_, last)| days_past_due <= *last);
+    let age = AGEING_BUCKETS.iter().position(|(_, last)| days_past_due <= *last);
     let slices = [
         Some(&mut product.open),
         class.and_then(|index| product.classes.get_mut(index)),

@@ -59,7 +59,7 @@ impl Book {
             return Err(AgreementStatus::Exists);
         }
         require(self.borrower_of(loan_id).is_none(), AgreementStatus::Loan(LoanStatus::LoanExists))?;
-        if let Some(status) = terms.first_contradiction() {
+        if let Some(status) = terms.first_validation_error() {
             return Err(status.into());
         }
         let product = self.loans.product(product_id).ok_or(AgreementStatus::ProductNotFound)?;

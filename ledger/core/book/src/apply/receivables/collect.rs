@@ -19,12 +19,12 @@ use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::prefetch::Prefetch;
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, Timestamp, TransferId};
-use crate::receivables::order::LateTerms;
+use crate::receivables::order::LatePaymentTerms;
 use crate::receivables::register::day_from_number;
 use crate::receivables::tables::{
     Assignment, Claim, ClaimPart, FLAG_PAYMENT_IN_FLIGHT, FLAG_VALUE_DATED, Hand,
 };
-use crate::receivables::{DUE_CODE, RECOURSE_CODE};
+use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
 use fen_terms::Day;
@@ -48,7 +48,7 @@ struct ClaimPartPayment {
 /// The penalty interest terms of a claim on the payment date.
 #[derive(Clone, Copy)]
 struct LatePenalty {
-    terms: LateTerms,
+    terms: LatePaymentTerms,
     days: u32,
 }
 
@@ -65,10 +65,10 @@ impl LatePenalty {
         }
         // If the funds do not cover everything, both values are far below 2^64. Estimate, then adjust for
         // rounding.
-        let denominator =
-            LateTerms::PENALTY_RATE_DENOMINATOR.saturating_add(self.terms.penalty_rate_numerator(self.days));
+        let denominator = LatePaymentTerms::PENALTY_RATE_DENOMINATOR
+            .saturating_add(self.terms.penalty_rate_numerator(self.days));
         let mut payable_max = money
-            .saturating_mul(LateTerms::PENALTY_RATE_DENOMINATOR)
+            .saturating_mul(LatePaymentTerms::PENALTY_RATE_DENOMINATOR)
             .checked_div(denominator)
             .unwrap_or(0)
             .min(amount);
@@ -326,7 +326,7 @@ impl Book {
                 amount: Amount::new(due.price),
                 user_data_128: claim.id,
                 ledger: claim.ledger,
-                code: Code::new(if due.kind == Hand::Paid { DUE_CODE } else { RECOURSE_CODE }),
+                code: Code::new(if due.kind == Hand::Paid { CLAIM_DUE_PAYMENT_CODE } else { RECOURSE_CODE }),
                 ..Transfer::default()
             };
             let paid = run::<InternalTransferBatch>(self, &[payment], *timestamp, prefetch);

@@ -16,7 +16,7 @@ use crate::plan::{PaymentToCheck, PlanningView};
 use crate::prefetch::Prefetch;
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
-use crate::receivables::order::Passing;
+use crate::receivables::order::ReceivableAssignment;
 use crate::receivables::status::ReceivableStatus as Status;
 use crate::receivables::tables::Assignment;
 use crate::status::CreateTransferStatus;
@@ -71,7 +71,7 @@ impl Book {
     /// Returns the reason why the holder may not transfer a part of a claim.
     pub(super) fn assignment_rejection(
         &self,
-        request: &Passing,
+        request: &ReceivableAssignment,
         context: (Timestamp, &Prefetch),
     ) -> Option<CreateTransferStatus> {
         let slot = self.accounts.slot_of(request.from).filter(|slot| self.is_restricted(*slot))?;
@@ -94,7 +94,7 @@ impl Book {
     }
 
     /// Counts the recourse liability of a holder who has transferred a part.
-    pub(super) fn count_recourse_liability(&mut self, request: &Passing, timestamp: Timestamp) {
+    pub(super) fn count_recourse_liability(&mut self, request: &ReceivableAssignment, timestamp: Timestamp) {
         let slot = self.accounts.slot_of(request.from).filter(|_| request.with_recourse);
         if let Some(slot) = slot {
             self.count_commitment_as_spending((slot, request.to), request.amount, timestamp);
@@ -106,7 +106,7 @@ impl Book {
     pub(super) fn sell_claim_part_if_allowed(
         &mut self,
         claim_index: u32,
-        request: &Passing,
+        request: &ReceivableAssignment,
         price: Amount,
         (timestamp, prefetch): (Timestamp, &Prefetch),
     ) -> AgreementStatus {

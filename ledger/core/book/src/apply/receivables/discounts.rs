@@ -59,7 +59,7 @@ impl Book {
         if self.accounts.serves(holder) || !self.behaviour().accrues_discounts_across_splits() {
             return None;
         }
-        let account = self.accounts.read(self.accounts.any_slot_of(holder)?);
+        let account = self.accounts.read(self.accounts.slot_including_unserved(holder)?);
         (!account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)).then_some(account)
     }
 

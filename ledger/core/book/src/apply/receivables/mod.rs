@@ -11,14 +11,14 @@ use crate::command_batch::{TransferBatch, run};
 use crate::prefetch::Prefetch;
 use crate::purpose::PaymentStep;
 use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Timestamp};
-use crate::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
+use crate::receivables::order::{LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder};
 use crate::receivables::register::{ClaimPartFilter, day_from_number};
 use crate::receivables::status::ReceivableStatus as Status;
 use crate::receivables::tables::{
     Assignment, Claim, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE, Hand,
     NO_PROCESSING_DAY,
 };
-use crate::receivables::{AMOUNT_MAX, PARTS_MAX};
+use crate::receivables::{AMOUNT_MAX, CLAIM_PARTS_MAX};
 use crate::reversal::reversed_payment_id;
 use crate::status::CreateTransferStatus;
 use fen_terms::Day;
@@ -29,7 +29,7 @@ struct ConfirmedClaimTerms {
     amount: Amount,
     due_on: Day,
     is_on_other_shard: bool,
-    late: LateTerms,
+    late: LatePaymentTerms,
 }
 
 impl Book {
@@ -235,7 +235,7 @@ impl Book {
         if request.amount > AMOUNT_MAX {
             return Err(Status::AmountIsTooLarge);
         }
-        if request.late.penalty_rate > LateTerms::PENALTY_RATE_MAX {
+        if request.late.penalty_rate > LatePaymentTerms::PENALTY_RATE_MAX {
             return Err(Status::PenaltyRateOutOfRange);
         }
         let product = self.loans.product(request.late.product_id).map(|product| product.ledger);
@@ -252,7 +252,7 @@ impl Book {
     fn plan_assignment(
         &self,
         (debtor, id): (AccountId, u128),
-        request: &Passing,
+        request: &ReceivableAssignment,
         price: Option<Amount>,
         timestamp: Timestamp,
     ) -> Result<u32, Status> {
@@ -296,7 +296,7 @@ impl Book {
             0 => Err(Status::AccountHoldsNothing),
             held if held < request.amount.get() => Err(Status::ExceedsHolding),
             // One part can split into as many parts as the holder has guarantors.
-            _ if claim.parts.saturating_mul(2) > PARTS_MAX => Err(Status::TooManyParts),
+            _ if claim.parts.saturating_mul(2) > CLAIM_PARTS_MAX => Err(Status::TooManyParts),
             _ => Ok(claim_index),
         }
     }
@@ -306,7 +306,7 @@ impl Book {
         &self,
         existing: &Assignment,
         id: u128,
-        request: &Passing,
+        request: &ReceivableAssignment,
         price: Option<Amount>,
     ) -> Status {
         let kind = if price.is_some() { Hand::Sold } else { Hand::Passed };
@@ -331,7 +331,7 @@ impl Book {
     fn assign_claim_part(
         &mut self,
         claim_index: u32,
-        request: &Passing,
+        request: &ReceivableAssignment,
         kind: Hand,
         (price, state): (Amount, u16),
         timestamp: Timestamp,
@@ -421,7 +421,7 @@ impl Book {
     fn sell_claim_part(
         &mut self,
         claim_index: u32,
-        request: &Passing,
+        request: &ReceivableAssignment,
         price: Amount,
         timestamp: Timestamp,
         prefetch: &Prefetch,

@@ -6,7 +6,7 @@
 use super::super::money::Money;
 use super::eligibility::CompactLoanTerms;
 use crate::loan::conversion::{from_schedule_money, to_schedule_money};
-use fen_terms::{Day, Instalment, plain::Walk};
+use fen_terms::{Day, Instalment, plain::InstalmentCursor};
 
 /// Number of rows stored inline. Longer loans spill the rest to the heap as they near their end.
 const INLINE_INSTALMENTS_MAX: usize = 12;
@@ -60,7 +60,7 @@ impl From<Instalment> for CompactInstalment {
 /// The lazily calculated instalments. See the module documentation.
 #[derive(Clone)]
 pub(super) struct LazyInstalments<'a> {
-    walk: Walk<'a>,
+    walk: InstalmentCursor<'a>,
     inline: [CompactInstalment; INLINE_INSTALMENTS_MAX],
     spilled: Vec<CompactInstalment>,
     /// Number of rows calculated so far.

@@ -5,7 +5,7 @@ use crate::loan::contract::SettlementDay;
 use crate::loan::event::WaivedDebtKind;
 use crate::loan::lifecycle::{Effect, LoanLifecycle};
 use crate::loan::money::{Component, Money, Parts};
-use crate::loan::row::{Level, Row, RowKind};
+use crate::loan::row::{ConstantAmount, Row, RowKind};
 use crate::loan::status::LoanStatus;
 use fen_terms::Day;
 
@@ -85,7 +85,7 @@ impl LoanLifecycle<'_> {
         self.movements.push((counts_from, amount));
         let mut row = Row::new(self.allocate_row_key(), RowKind::Prepayment, on, on);
         row.due.principal = amount;
-        row.level = Level::Principal(amount);
+        row.level = ConstantAmount::Principal(amount);
         self.rows.push(row);
         self.waive_on_row(self.rows.len().saturating_sub(1), Parts::of(Component::Principal, amount), 0);
         self.sort_rows();

@@ -100,7 +100,7 @@ impl InternedLoanAgreements {
     ) -> u32 {
         let number = self.find_number(product.id, version, loan_terms, behaviour).unwrap_or_else(|| {
             let contract = product
-                .contract_under(loan_terms, behaviour)
+                .contract_for_behaviour(loan_terms, behaviour)
                 .expect("the terms were validated during planning");
             let bytes = encode_agreement(product.id, version, loan_terms, behaviour);
             self.blobs.write(&bytes);
@@ -148,7 +148,7 @@ impl InternedLoanAgreements {
             let loan_terms = reader.read_specified_terms()?;
             let behaviour = if reader.is_at_end() { Behaviour::FIRST } else { Behaviour::new(reader.u16()?) };
             let product = product(product_id, version).filter(|_| reader.is_at_end())?;
-            let contract = product.contract_under(&loan_terms, behaviour).ok()?;
+            let contract = product.contract_for_behaviour(&loan_terms, behaviour).ok()?;
             agreements.add(bytes.clone(), product, version, &loan_terms, &contract);
         }
         agreements.blobs = blobs;

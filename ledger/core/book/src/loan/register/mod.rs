@@ -366,7 +366,7 @@ impl LoanRegister {
             event_record.amount = self.events.write_command_blob(order);
         }
         if behaviour.applies_corrections_to_existing_loans() && behaviour > agreement.contract.behaviour {
-            event_record.set_behaviour(behaviour);
+            event_record.set_behaviour_version(behaviour);
         }
         let event = self.events.add(event_record);
         self.records.get_mut(to_usize(slot)).set_last_event(event);

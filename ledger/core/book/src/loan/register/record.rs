@@ -3,7 +3,7 @@
 
 use super::super::compact::CompactLoanState;
 use super::super::money::Money;
-use super::super::order::Facts;
+use super::super::order::OriginationData;
 use crate::behaviour::Behaviour;
 use crate::pages::{TieredTable, per_page};
 use crate::quantity::{AccountSlot, Timestamp};
@@ -215,7 +215,7 @@ impl LoanRecord {
     }
 }
 
-/// The stored form of a loan's [`Facts`].
+/// The stored form of a loan's [`OriginationData`].
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct OriginationRecord {
@@ -230,15 +230,16 @@ pub(crate) struct OriginationRecord {
 /// The facts, indexed by loan slot.
 pub(crate) type OriginationTable = TieredTable<OriginationRecord, { per_page::<OriginationRecord>() }>;
 
-impl From<Facts> for OriginationRecord {
-    fn from(facts: Facts) -> Self {
-        let Facts { decision, model_version, score, region, is_first_time_borrower, collateral } = facts;
+impl From<OriginationData> for OriginationRecord {
+    fn from(facts: OriginationData) -> Self {
+        let OriginationData { decision, model_version, score, region, is_first_time_borrower, collateral } =
+            facts;
         let is_first_time_borrower = u32::from(is_first_time_borrower);
         Self { decision, collateral, model_version, score, region, is_first_time_borrower }
     }
 }
 
-impl From<OriginationRecord> for Facts {
+impl From<OriginationRecord> for OriginationData {
     fn from(record: OriginationRecord) -> Self {
         let OriginationRecord { decision, collateral, model_version, score, region, is_first_time_borrower } =
             record;
@@ -317,7 +318,7 @@ impl EventRecord {
     }
 
     /// Stores the behaviour version.
-    pub(crate) fn set_behaviour(&mut self, behaviour: Behaviour) {
+    pub(crate) fn set_behaviour_version(&mut self, behaviour: Behaviour) {
         let [version, _] = behaviour.get().to_le_bytes();
         self.flags |= version << 1;
     }

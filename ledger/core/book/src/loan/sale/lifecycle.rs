@@ -2,7 +2,7 @@
 
 use super::SalePriceAndGain;
 use crate::loan::control::{Position, Role};
-use crate::loan::lifecycle::{LoanLifecycle, Sold};
+use crate::loan::lifecycle::{LoanLifecycle, LoanSaleState};
 use crate::loan::money::Money;
 use crate::loan::recognition::{fees_deferred, income_earned_until, recognised_interest};
 use fen_terms::Day;
@@ -11,7 +11,7 @@ impl LoanLifecycle<'_> {
     /// Sells the loan, at its carrying amount unless a price is given.
     pub(in crate::loan) fn sell(&mut self, owner: u128, price: Option<Money>, on: Day) {
         let (earned, accrued) = (income_earned_until(self, on), self.unbilled_interest_before(on));
-        self.sold = Some(Sold { owner, on, earned, accrued });
+        self.sold = Some(LoanSaleState { owner, on, earned, accrued });
         self.sale_price = price.map(|price| {
             let outstanding = self.outstanding();
             let interest: Money = self.rows.iter().map(|row| recognised_interest(row, on).unpaid).sum();

@@ -112,7 +112,7 @@ impl LoanPlanner<'_> {
             product_id: product.id,
             product_version: self.loans.product_version(product.id).unwrap_or(0),
             account_id: opening.account_id,
-            contract: product.contract_under(&opening.terms, self.loans.behaviour)?,
+            contract: product.contract_for_behaviour(&opening.terms, self.loans.behaviour)?,
             facts: opening.facts,
             line: None,
             is_cancelled: false,
@@ -216,7 +216,7 @@ impl LoanPlanner<'_> {
         if specifies_terms {
             let origination_behaviour = loan.contract.behaviour;
             let mut specified =
-                self.loans.product_of(loan).contract_under(&opening.terms, origination_behaviour)?;
+                self.loans.product_of(loan).contract_for_behaviour(&opening.terms, origination_behaviour)?;
             specified.subsidy_room = loan.contract.subsidy_room;
             if specified != loan.contract {
                 return Err(Status::TermFixedByProduct);

@@ -157,7 +157,7 @@ impl LoanPlanner<'_> {
         if operation.id == u128::MAX || operation.loan_id == u128::MAX {
             return Err((Status::IdMustNotBeIntMax, None));
         }
-        match self.loans.order(operation.id, self.accounts) {
+        match self.loans.applied_operation(operation.id, self.accounts) {
             Some((existing, timestamp)) => match existing.first_difference(operation) {
                 None => Err((Status::Exists, Some(timestamp))),
                 Some(difference) => Err((difference, None)),
