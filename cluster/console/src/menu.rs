@@ -17,7 +17,7 @@ const CLUSTER_ONLY_PATHS: [&str; 5] =
 fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6] {
     const NEEDS_READ_AGGREGATES: &[Permission] = &[Permission::ReadAggregates];
     const NEEDS_READ_CUSTOMERS: &[Permission] = &[Permission::ReadCustomers];
-    // Statements also read individual transfers, such as late entries.
+    // Statements also read individual transfers, such as backdated entries.
     const NEEDS_READ_LEDGER: &[Permission] = &[Permission::ReadAggregates, Permission::ReadCustomers];
     const NEEDS_NO_ROLE: &[Permission] = &[Permission::Anyone];
     const NEEDS_READ_FILES: &[Permission] = &[Permission::ReadFiles];

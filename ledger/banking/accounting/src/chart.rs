@@ -79,7 +79,7 @@ pub struct Chart {
 }
 
 impl Chart {
-    /// Returns the index in [`Chart::accounts`] that `source` maps to.
+    /// Returns the index in [`Chart::accounts`] for a mapping key.
     pub fn index_of(&self, source: ChartMappingKey) -> Option<usize> {
         match source {
             // Charts that predate discount income accounts report them with other interest income.
@@ -94,7 +94,7 @@ impl Chart {
         .copied()
     }
 
-    /// Returns the index of the balance sheet account for a source whose balance is on `side`. The bank's own
+    /// Returns the index of the balance sheet account for a mapping key whose balance is on `side`. The bank's own
     /// accounts map to the same index on either side.
     pub fn balance_sheet_index(&self, source: ChartMappingKey, side: PostingSide) -> Option<usize> {
         let index = self.index_of(source)?;

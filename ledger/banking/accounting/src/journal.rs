@@ -2,7 +2,7 @@
 //!
 //! The journal is built from the day's individual records and then checked against the trial balances of that
 //! day and the previous day. **For every code and ledger they must agree to the last minor unit**; otherwise
-//! no journal is produced. Only closed days have a journal, so it never changes. [Late entries](crate::late)
+//! no journal is produced. Only closed days have a journal, so it never changes. [Backdated entries](crate::late)
 //! appear in the journal of their booking date, each with its effective date.
 //!
 //! Memory use: one small record per account that had an entry on the day, and one per cross-shard transfer of
@@ -47,7 +47,7 @@ pub struct JournalEntry {
     pub amount: Total,
     /// The number of transfers.
     pub transfers: u64,
-    /// The effective date. Equals the journal's date except for late entries.
+    /// The effective date. Equals the journal's date except for backdated entries.
     pub effective_date: Day,
 }
 
@@ -70,7 +70,7 @@ pub struct JournalLine<'a> {
     pub credit: Total,
     /// The number of transfers.
     pub transfers: u64,
-    /// The effective date. Equals the journal's date except for late entries.
+    /// The effective date. Equals the journal's date except for backdated entries.
     pub effective_date: Day,
 }
 

@@ -1,10 +1,11 @@
-//! Late entries: postings that are booked today but take effect on a closed day, such as audit adjustments.
+//! Backdated entries: postings that are booked today but take effect on a closed day, such as audit adjustments. The
+//! command line calls them late entries.
 //!
-//! A late entry is a transfer with the code [`LATE_ENTRY_CODE`] and the reference [`REFERENCE`], whose
+//! A backdated entry is a transfer with the code [`LATE_ENTRY_CODE`] and the reference [`REFERENCE`], whose
 //! effective date is in `user_data_32`. The ledger accepts one only while that date's month is open to value
 //! dates; reopening a month requires maker-checker approval. Financial statements and the year-end close
 //! include it in the period of its effective date and in no later period. The daily journal is by booking
-//! date: a late entry appears in the journal of the day it was booked, with its effective date.
+//! date: a backdated entry appears in the journal of the day it was booked, with its effective date.
 
 use crate::balances::changes_posted_balances;
 use crate::days::{current_business_date, to_business_date};
@@ -18,13 +19,13 @@ use fen_ledger::{Period, TransferSearch};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-/// The reference shared by all late entries.
+/// The reference shared by all backdated entries.
 pub const REFERENCE: u128 = LATE_ENTRY_REFERENCE;
 
-/// The totals of late entries, by account.
+/// The totals of backdated entries, by account.
 pub type BackdatedEntryTotals = BTreeMap<AccountId, DebitsAndCredits>;
 
-/// Builds a late entry.
+/// Builds a backdated entry.
 pub fn build_backdated_entry(
     id: TransferId,
     (debit, credit): (AccountId, AccountId),
@@ -44,13 +45,13 @@ pub fn build_backdated_entry(
     }
 }
 
-/// Returns the effective date of a late entry, or `None` for any other transfer.
+/// Returns the effective date of a backdated entry, or `None` for any other transfer.
 pub fn effective_date(entry: &Transfer) -> Option<Day> {
     let is_late = entry.code.get() == LATE_ENTRY_CODE && entry.user_data_128 == REFERENCE;
     Day::from_number(entry.user_data_32.cast_signed()).filter(|_| is_late)
 }
 
-/// Sums the late entries that were booked after `day` and take effect on or before it.
+/// Sums the backdated entries that were booked after `day` and take effect on or before it.
 ///
 /// # Errors
 /// Returns an error if the ledger does not respond or history is corrupt.

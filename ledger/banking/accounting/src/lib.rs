@@ -12,7 +12,7 @@
 //! | year-end close | [`close`] |
 //! | those statements with the chart's account names | [`named`] |
 //! | manual journal vouchers | [`voucher`] |
-//! | late entries for a closed day | [`late`] |
+//! | backdated entries for a closed day | [`late`] |
 //! | foreign-currency income at transaction-date rates | [`foreign_currency`] |
 //! | foreign-currency positions, valuation and exchange | [`rates`], [`exchange`] |
 //! | reconcile another bank's statement with our account | [`bank_statement`], [`reconcile`] |

@@ -60,7 +60,7 @@ pub fn chart_totals(
     Ok(chart_totals_with_balances(books, chart, as_of)?.0)
 }
 
-/// Returns the chart account totals together with the source balances that they were summed from.
+/// Returns the chart account totals together with the balances by mapping key that they were summed from.
 fn chart_totals_with_balances(
     books: &dyn Connection,
     chart: &Chart,
@@ -115,10 +115,10 @@ pub fn balance_sheet_totals(
     Ok(totals)
 }
 
-/// Returns the chart index that a source is mapped to.
+/// Returns the chart index for a mapping key.
 ///
 /// # Errors
-/// Returns an error if the source is not mapped.
+/// Returns an error if the chart does not map the key.
 pub fn chart_index(chart: &Chart, source: ChartMappingKey) -> Result<usize, AccountingError> {
     chart.index_of(source).ok_or_else(|| {
         let subject = match source {
@@ -225,7 +225,7 @@ pub struct DrillDownAccount {
     pub sum: DebitsAndCredits,
     /// Whether a year-end close posted to the account in the period. The sum excludes those postings.
     pub was_closed: bool,
-    /// Whether late entries take effect in the period, or were booked in it and take effect earlier. They
+    /// Whether backdated entries take effect in the period, or were booked in it and take effect earlier. They
     /// appear in the account's statement by value date.
     pub has_late_entries: bool,
 }

@@ -1,4 +1,4 @@
-//! Renders a document as CSV: one line per fact, then the table with its header row. Spreadsheets can open it
+//! Renders a document as CSV: one line per summary field, then the table with its header row. Spreadsheets can open it
 //! directly.
 
 use crate::model::{CustomerDocument, DocumentTable};

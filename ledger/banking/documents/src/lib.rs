@@ -3,7 +3,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `settings` | the bank's name, address, custom texts and font |
-//! | `model` | the format-independent document model: lines, facts and tables |
+//! | `model` | the format-independent document model: lines, summary fields and tables |
 //! | `source` | the data sources: the ledger, the customer file and remittance texts |
 //! | `statement`, `receipt`, `loan`, `reminder`, `rate` | the document types |
 //! | `postings` | the postings of a loan event as one payment |

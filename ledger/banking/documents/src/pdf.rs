@@ -1,4 +1,4 @@
-//! Lays out a document as an A4 PDF: letterhead, recipient, facts, text, and a table that repeats its header
+//! Lays out a document as an A4 PDF: letterhead, recipient, summary fields, text, and a table that repeats its header
 //! on each page.
 
 use crate::error::DocumentError;
@@ -19,7 +19,7 @@ const CONTENT_WIDTH: f32 = PAGE_SIZE_POINTS.0 - 2.0 * PAGE_MARGIN;
 const COLUMN_GAP: f32 = 10.0;
 /// The line height, as a multiple of the font size.
 const LINE_HEIGHT_FACTOR: f32 = 1.4;
-/// The width of the label column for facts.
+/// The width of the label column for summary fields.
 const SUMMARY_LABEL_WIDTH: f32 = 165.0;
 /// A grey dark enough to be legible from any printer.
 const MUTED_GREY: u8 = 90;
@@ -286,7 +286,7 @@ fn count_as_f32(count: usize) -> f32 {
 /// Renders a document as PDF.
 ///
 /// # Errors
-/// Returns an error if no font contains a letter of the recipient or of the bank's own text. Facts and table
+/// Returns an error if no font contains a letter of the recipient or of the bank's own text. Summary fields and table
 /// cells name other parties, whose letters are replaced if necessary.
 pub(crate) fn write(
     content: &CustomerDocument,

@@ -2,7 +2,7 @@
 //!
 //! `encryption.toml`, stored next to the payment files, names the key source, so every command that reads
 //! them finds the key without configuration. The parts with personal data are encrypted: the copy of a file,
-//! its extract, and the payers' remittance texts. Outcomes are plaintext, because they contain only amounts
+//! its parse cache, and the payers' remittance texts. Outcomes are plaintext, because they contain only amounts
 //! and statuses.
 //!
 //! **Invariants.** The key itself is never written here. Plaintext files remain readable. New files are

@@ -1,10 +1,10 @@
-//! A compact cache of a file's contents, written on the first read and used by later reads: execution and
-//! reports.
+//! The parse cache: a compact copy of a file's parsed contents, written on the first read and used by later reads:
+//! execution and reports.
 //!
-//! After the format number, records are stored in frames of about [`FRAME_BYTES`], each preceded by its
-//! length and a crc32c. The last frame holds the end marker. The extract is only a cache: if a frame is
-//! missing or invalid, reading continues in the original file right after the last record returned, so the
-//! extract need not be durable. Payers' remittance texts are stored separately, in [`crate::texts`].
+//! After the format number, records are stored in frames of about [`FRAME_BYTES`], each preceded by its length and a
+//! crc32c. The last frame holds the end marker. If a frame is missing or invalid, reading continues in the original
+//! file right after the last record returned, so the cache need not be durable. Payers' remittance texts are stored
+//! separately, in [`crate::texts`].
 
 use crate::format;
 use crate::frame::{FrameReader, FrameWriter};
@@ -19,13 +19,13 @@ const FRAME_BYTES: usize = 64 << 10;
 /// The maximum frame size. It allows for a long final record.
 const FRAME_BYTES_MAX: usize = 1 << 20;
 
-/// A source that writes an extract of the records as it reads them.
+/// A source that writes the records to a parse cache as it reads them.
 pub(crate) struct ParseCacheWriter<S, W: Write> {
     source: S,
     out: W,
     texts: RecordWriter<W>,
     frame: Vec<u8>,
-    /// Whether a write failed, which leaves the extract truncated.
+    /// Whether a write failed, which leaves the cache truncated.
     write_failed: bool,
 }
 
@@ -72,14 +72,14 @@ impl<S: ItemSource, W: Write> ItemSource for ParseCacheWriter<S, W> {
     }
 }
 
-/// A source that reads an extract and falls back to the original file if the extract is truncated.
+/// A source that reads a parse cache and falls back to the original file if the cache is truncated.
 pub(crate) struct ParseCacheReader<'a, R> {
     reader: R,
     frame: Vec<u8>,
     /// The offset of the next record in the frame.
     offset: usize,
     format: PaymentFileFormat,
-    /// Whether the start of the extract has been read.
+    /// Whether the start of the cache has been read.
     has_started: bool,
     /// The number of records read.
     count: u64,
@@ -103,7 +103,7 @@ impl<'a, R: Read> ParseCacheReader<'a, R> {
         Self { reader, frame, offset: 0, format, has_started: false, count: 0, open, file: None }
     }
 
-    /// Returns the next record, `Some(None)` at the end, or `None` if the extract is invalid.
+    /// Returns the next record, `Some(None)` at the end, or `None` if the cache is invalid.
     fn read(&mut self) -> Option<Option<FileElement>> {
         if self.offset == self.frame.len() {
             let mut head = [0; 8];

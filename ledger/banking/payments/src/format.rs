@@ -1,6 +1,6 @@
 //! Headers of the stores that accompany a payment file. A header identifies the store and its format version.
 //!
-//! The version is incremented on any change to a store's encoding (`compat/README.md`). Extracts written by
+//! The version is incremented on any change to a store's encoding (`compat/README.md`). Parse caches written by
 //! release 0.1.0 have no header and are version 1. Outcomes carry their version in every record, because each
 //! record is stored at its own offset ([`crate::spool`]).
 

@@ -1,4 +1,4 @@
-//! Binary encoding of payment file records, as used by the extract and the text store.
+//! Binary encoding of payment file records, as used by the parse cache and the text store.
 
 use crate::item::{
     ControlSum, FileElement, FileHeader, ItemOperation, Party, PaymentBlock, PaymentFileFormat, PaymentItem,
@@ -13,7 +13,7 @@ const TAG_BLOCK: u8 = 2;
 const TAG_ITEM: u8 = 3;
 const TAG_END: u8 = 4;
 
-/// The index is the format's number in extracts, so append new formats at the end.
+/// The index is the format's number in parse caches, so append new formats at the end.
 const FORMATS: [PaymentFileFormat; 8] = [
     PaymentFileFormat::CreditTransfer(9),
     PaymentFileFormat::CreditTransfer(11),

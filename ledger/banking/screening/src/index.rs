@@ -23,7 +23,7 @@ struct IndexedWordSpan {
     occurrences: Vec<(usize, u32)>,
 }
 
-/// Positions in the table of spans, by key. The sketches rule out most of them without a visit to the table.
+/// Positions in the table of spans, by key. The phonetic prefilters rule out most of them without a visit to the table.
 type WordSpansByKey = HashMap<u64, Vec<(usize, PhoneticPrefilter)>>;
 
 /// The features of a name that select candidates. It is small, so that a search stays in the CPU's cache.

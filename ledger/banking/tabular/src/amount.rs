@@ -146,11 +146,11 @@ pub enum AmountErrorKind {
     #[error("it has a misplaced decimal {0}")]
     MisplacedDecimalSeparator(SeparatorName),
     /// The separator could be either a thousands or a decimal separator.
-    // Payment extracts store this message and its help, and a compatibility test pins their bytes.
+    // Payment files' parse caches store this message and its help, and a compatibility test pins their bytes.
     #[error("the {0} may stand before thousands or before decimals")]
     Ambiguous(SeparatorName),
     /// The amount has non-zero digits beyond the currency's decimal places.
-    // This message and its help are stored in payment extracts, whose bytes `compat/formats.txt` pins.
+    // This message and its help are stored in payment files' parse caches, whose bytes `compat/formats.txt` pins.
     #[error("it has more decimals than its currency, and nothing is rounded")]
     TooManyDecimals,
     /// The amount exceeds 10^27 minor units.

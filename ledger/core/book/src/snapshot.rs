@@ -70,9 +70,9 @@ pub struct Header {
     pub loans: u64,
     /// The number of loan commands.
     pub loan_events: u64,
-    /// The number of 32-byte lines in the blob store of loan commands.
+    /// The number of 32-byte blocks in the blob store of loan commands.
     pub loan_order_lines: u64,
-    /// The number of 32-byte lines in the blob store of loan-specific terms.
+    /// The number of 32-byte blocks in the blob store of loan-specific terms.
     pub loan_terms_lines: u64,
     /// The number of the open chunk. All earlier chunks must be sealed for the checkpoint to be valid.
     pub chunk: u32,

@@ -4,13 +4,13 @@
 use crate::quantity::{AccountId, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, TransferId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The code of a late entry: an accounting transfer that takes effect on the closed day in `user_data_32`. It
+/// The code of a backdated entry: an accounting transfer that takes effect on the closed day in `user_data_32`. It
 /// is rejected once that day's month is closed to value dates.
 pub const LATE_ENTRY_CODE: u16 = 9_903;
 /// The code of a currency exchange: a linked chain of transfers, each of which references the first in
 /// `user_data_128`.
 pub const EXCHANGE_CODE: u16 = 9_902;
-/// The `user_data_128` of all late entries, which lets an index find them: the bytes of `fen late`.
+/// The `user_data_128` of all backdated entries, which lets an index find them: the bytes of `fen late`.
 pub const LATE_ENTRY_REFERENCE: u128 = 0x6665_6e20_6c61_7465;
 /// The code of the transfer that pays a holder when a claim is due.
 pub const CLAIM_DUE_PAYMENT_CODE: u16 = 9_421;

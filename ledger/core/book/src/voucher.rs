@@ -1,5 +1,5 @@
-//! The mark of manual journal vouchers. A voucher is a linked chain of ordinary transfers, which the general
-//! ledger builds. Access control recognises them by this mark, and requires maker-checker approval.
+//! The marker of manual journal vouchers. A voucher is a linked chain of ordinary transfers, which the general
+//! ledger builds. Access control recognises them by this marker, and requires maker-checker approval.
 
 use crate::transfer::Transfer;
 

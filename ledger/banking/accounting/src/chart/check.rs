@@ -9,10 +9,10 @@ use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::loan::control::control_account_product_bits;
 use std::collections::BTreeMap;
 
-/// A balance source in the ledger that the chart does not map.
+/// A ledger balance whose mapping key is not in the chart.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UnmappedBalance {
-    /// The unmapped source.
+    /// The mapping key that is not in the chart.
     pub source: ChartMappingKey,
     /// Number of accounts affected.
     pub accounts: u64,
@@ -21,7 +21,7 @@ pub struct UnmappedBalance {
 }
 
 impl UnmappedBalance {
-    /// Describes the source.
+    /// Describes the mapping key.
     pub fn description(&self) -> String {
         match self.source {
             ChartMappingKey::Code(code) => format!("code {code}"),
@@ -44,7 +44,7 @@ impl UnmappedBalance {
         }
     }
 
-    /// Returns a TOML snippet that would map the source.
+    /// Returns a TOML snippet that would add the mapping key to the chart.
     pub fn suggested_toml(&self) -> String {
         let key = match self.source {
             ChartMappingKey::Code(code) => format!("codes = [{code}]"),
@@ -58,7 +58,7 @@ impl UnmappedBalance {
 }
 
 impl Chart {
-    /// Returns the ledger balances that the chart does not map, grouped by source.
+    /// Returns the ledger balances that the chart does not map, grouped by mapping key.
     pub fn unmapped_balances(&self, balances: &[MappingKeyBalance]) -> Vec<UnmappedBalance> {
         let mut missing: BTreeMap<ChartMappingKey, UnmappedBalance> = BTreeMap::new();
         for balances in balances.iter().filter(|balances| self.index_of(balances.source).is_none()) {

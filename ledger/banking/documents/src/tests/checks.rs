@@ -27,7 +27,7 @@ pub(super) fn parse_minor_units(text: &str) -> i128 {
     if digits.is_empty() { 0 } else { digits.parse().unwrap() }
 }
 
-/// Returns the value of the fact whose label starts with `label`, if there is one.
+/// Returns the value of the summary field whose label starts with `label`, if there is one.
 pub(super) fn find_summary_field<'a>(document: &'a CustomerDocument, label: &str) -> Option<&'a str> {
     document.facts.iter().find(|(name, _)| name.starts_with(label)).map(|(_, value)| value.as_str())
 }

@@ -67,7 +67,7 @@ pub(super) struct LedgerQueries<'b> {
     pub(super) known: &'b ExistingAccountsLookup<'b>,
 }
 
-/// Inspects a file. `outputs` receives a copy of the file, its extract, the payer texts and a payment index.
+/// Inspects a file. `outputs` receives a copy of the file, its parse cache, the payer texts and a payment index.
 pub(super) fn inspect_and_copy(
     path: &Path,
     rules: &PaymentFileRules,

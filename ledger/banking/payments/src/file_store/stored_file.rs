@@ -103,7 +103,7 @@ impl StoredFile {
         }
     }
 
-    /// Returns the file's contents from the beginning, read from its extract as far as one exists.
+    /// Returns the file's contents from the beginning, read from its parse cache as far as one exists.
     ///
     /// # Errors
     /// Returns an error if the file cannot be read.
@@ -147,7 +147,7 @@ impl StoredFile {
     /// if the file has no such payment.
     ///
     /// # Errors
-    /// Returns an error if the extract cannot replace the copy of the file, or an I/O operation fails.
+    /// Returns an error if the parse cache cannot replace the copy of the file, or an I/O operation fails.
     pub fn erase_remittance_texts(&self, item: Option<&PaymentItem>) -> Result<bool, FileStoreError> {
         if !self.verify_and_sync_parse_cache(item)? {
             return Ok(false);
@@ -210,7 +210,7 @@ impl StoredFile {
         Ok(shared?)
     }
 
-    /// Verifies that the extract covers the entire file and syncs it to disk. Returns whether the file
+    /// Verifies that the parse cache covers the entire file and syncs it to disk. Returns whether the file
     /// contains the requested item.
     fn verify_and_sync_parse_cache(&self, item: Option<&PaymentItem>) -> Result<bool, FileStoreError> {
         let path = self.directory.join("extract");

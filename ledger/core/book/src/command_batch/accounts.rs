@@ -20,7 +20,7 @@ const IMPORT_CHECK_REJECTIONS: ImportCheckStatuses<Status> = ImportCheckStatuses
 /// See [`BatchProcessor`].
 pub(crate) struct AccountBatch;
 
-/// Returns the first envelope rule (import flag or timestamp) that an account violates.
+/// Returns the first rule on the import flag or timestamp that an account violates.
 pub(super) fn check_import_flag_and_timestamp(
     first: &Account,
     account: &Account,

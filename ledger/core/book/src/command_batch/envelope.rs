@@ -1,5 +1,5 @@
-//! Envelope checks, which run before an event's own validation: whether its timestamp is assigned by the
-//! ledger or imported.
+//! Checks of the import flag and timestamp, which run before an event's own validation: whether its timestamp is
+//! assigned by the ledger or imported.
 
 use super::BatchTimestamps;
 use crate::quantity::Timestamp;
@@ -12,7 +12,7 @@ pub(super) struct ImportFlagsAndTimestamp {
     pub(super) timestamp: Timestamp,
 }
 
-/// A command's statuses for an invalid envelope, in the order they are checked.
+/// A command's statuses for an invalid import flag or timestamp, in the order they are checked.
 pub(super) struct ImportCheckStatuses<S> {
     pub(super) imported_expected: S,
     pub(super) imported_not_expected: S,

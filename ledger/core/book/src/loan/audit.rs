@@ -176,7 +176,7 @@ impl Loans {
         let is_repost_pending = compact.is_none()
             && !loan.behaviour.separates_funder_interest()
             && self.behaviour.separates_funder_interest();
-        // A pending repricing brings the loan's wake date forward. The earlier date remains even if a later
+        // A pending repricing brings the loan's next processing day forward. The earlier day remains even if a later
         // product version withdraws the repricing.
         let wakes_in_time = |next_processing_day| {
             let (expected, stored) = (

@@ -14,7 +14,7 @@
 //! | level | The amount of an instalment that stays constant when its interest changes: its total or its principal. |
 //! | interest on the balance | Interest on the actual outstanding principal, instead of on the scheduled principal. |
 //! | position | A loan's balances in its product's control accounts. |
-//! | wake date | The next day on which day-end must process a loan. |
+//! | next processing day | The next day on which day-end must process a loan. |
 //! | watch period | The observation (probation) period after a restructuring or another concession. |
 
 mod accrual;

@@ -17,7 +17,7 @@ pub type LoanId = u128;
 /// amount.
 pub const ALL_AMOUNTS_DUE: Amount = Amount::new(u128::MAX - 1);
 
-/// The numbers of the operations that open a line or loan. See [`LoanAction::number`].
+/// The numbers of the operations that open a credit line or loan. See [`LoanAction::number`].
 pub(super) const TAG_OPEN_CREDIT_LINE: u16 = 1;
 pub(super) const TAG_DISBURSE: u16 = 2;
 

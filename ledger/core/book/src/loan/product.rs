@@ -192,7 +192,7 @@ named! {
     LineKind [2] {
         /// Repaid amounts can be drawn again.
         Revolving, "revolving";
-        /// The total of all draws is limited to the line.
+        /// The total of all draws is limited to the credit line.
         ClosedEnd, "closed_end";
     }
 }

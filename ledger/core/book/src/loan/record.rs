@@ -34,7 +34,7 @@ pub struct Loan {
     pub line: Option<Money>,
     /// Whether this was a credit line whose opening was reversed.
     pub is_cancelled: bool,
-    /// The date on which the line was opened or the loan was first drawn.
+    /// The date on which the credit line was opened or the loan was first drawn.
     pub opened_on: Day,
     /// The loan's events in order of arrival, excluding reversed ones.
     pub events: Vec<Event>,

@@ -184,7 +184,7 @@ impl Loans {
         due.max(as_of).plus_days(1).into_iter().chain(next_processing_day).min()
     }
 
-    /// Brings a loan's wake date forward to its next repricing. The caller updates the calendar.
+    /// Brings a loan's next processing day forward to its next repricing. The caller updates the calendar.
     pub(crate) fn move_processing_day_to_repricing(&mut self, slot: LoanSlot, accounts: &Accounts) {
         let current = self.register.record(slot).next_processing_day();
         let next_processing_day = self.processing_day_with_repricing(slot, current, accounts);

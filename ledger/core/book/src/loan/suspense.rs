@@ -1,12 +1,12 @@
 //! Interest and penalties that are held in suspense until they are paid.
 //!
-//! While a loan is in non-accrual, everything billed and unpaid is suspended. An event can end the
-//! non-accrual without paying those amounts: a partial repayment, a rescheduling, a write-off. Before each
-//! event, the fold therefore marks the unpaid rows with the loan's days past due. A row whose mark reaches
-//! the product's non-accrual threshold is **held**: its unpaid interest and penalties stay in suspense, and if
-//! they are waived or written off, they leave suspense without becoming income or expense.
+//! While a loan is in non-accrual, everything billed and unpaid is suspended. An event can end the non-accrual
+//! without paying those amounts: a partial repayment, a rescheduling, a write-off. Before each event, the fold
+//! therefore records the loan's days past due in each unpaid row, which keeps the peak value. A row whose peak
+//! reaches the product's non-accrual threshold is **held**: its unpaid interest and penalties stay in suspense, and
+//! if they are waived or written off, they leave suspense without becoming income or expense.
 //!
-//! The marks store days because the threshold belongs to the product, which the fold does not read.
+//! The rows store days because the threshold belongs to the product, which the fold does not read.
 
 use super::classes::Classes;
 use super::lifecycle::LoanLifecycle;
@@ -22,7 +22,7 @@ fn raise_peak_days_past_due(marks: &mut BTreeMap<u32, u32>, key: u32, days: u32)
 }
 
 impl LoanLifecycle<'_> {
-    /// Records the loan's current days past due as the mark of each row that has billed, unpaid amounts.
+    /// Records the loan's current days past due as the peak of each row that has billed, unpaid amounts.
     pub(super) fn record_peak_days_past_due(&mut self, on: Day) {
         if !self.event_behaviour.suspends_income_until_paid() || self.sold.is_some() {
             return;
@@ -38,7 +38,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns the highest past-due mark of the unsettled rows. Arrears that are moved to a new row inherit it.
+    /// Returns the peak days past due of the unsettled rows. Arrears that are moved to a new row inherit it.
     pub(super) fn peak_days_past_due(&self) -> u32 {
         let marks = self.rows.iter().map(|row| {
             let unpaid = row.outstanding();
@@ -51,8 +51,8 @@ impl LoanLifecycle<'_> {
         marks.max().unwrap_or(0)
     }
 
-    /// Marks the row that received the arrears of a rescheduling, and those of earlier reschedulings, which keep
-    /// their unbilled subsidy.
+    /// Records the peak days past due in the row that received the arrears of a rescheduling, and in those of earlier
+    /// reschedulings, which keep their unbilled subsidy.
     pub(super) fn mark_arrears_rows_past_due(&mut self, days: u32, on: Day) {
         if self.event_behaviour.suspends_income_until_paid() && days > 0 {
             for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > on) {
@@ -63,7 +63,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns whether a payment has lowered the days past due below a row's past-due mark. The row's interest
+    /// Returns whether a payment has lowered the days past due below a row's recorded peak. The row's interest
     /// may still be held in suspense although the loan accrues again, so it must not become unbilled accrued
     /// interest again.
     pub(super) fn has_days_past_due_fallen(&self, row: &Row, on: Day) -> bool {
@@ -91,12 +91,12 @@ impl LoanLifecycle<'_> {
         !self.is_debt_owed_by_buyer() && marks.get(&row.key).is_some_and(|days| classes.is_non_accrual(*days))
     }
 
-    /// Returns whether a row's unpaid interest stays in suspense because of its past-due mark.
+    /// Returns whether a row's unpaid interest stays in suspense because of its peak days past due.
     pub(super) fn is_interest_held_in_suspense(&self, row: &Row, classes: &Classes) -> bool {
         self.is_held_in_suspense(&self.interest_days_past_due_max, row, classes)
     }
 
-    /// Returns whether the marks affect the position, now or on a later day without a further event.
+    /// Returns whether the rows' peak days past due affect the position, now or on a later day without a further event.
     pub(super) fn depends_on_peak_days_past_due(&self, classes: &Classes, as_of: Day) -> bool {
         let is_held = |row: &Row| {
             !row.is_settled() && self.is_held_in_suspense(&self.penalty_days_past_due_max, row, classes)

@@ -3,20 +3,20 @@
 //! A loan's accrual is an [`UnbilledAccrual`]: a balance that accrues a fixed amount per tick from a given day (the
 //! principal of the current period or, if interest is fixed at origination, that interest), less any interest
 //! recognised in advance. A tick is the unit in which a `fen_terms::Clock` counts days. Loans with the same rate and
-//! clock form one entry (a line) of [`ProductUnbilledInterest`], which stores the sum of their balances and the sum of
+//! clock form one entry of [`ProductUnbilledInterest`], which stores the sum of their balances and the sum of
 //! each balance times its starting tick. The interest of all these loans on any day is thus one exact multiplication,
 //! rounded once per product, half to even. The cost of a day is proportional to the number of rates, not of loans.
 //!
-//! Loans enter, change and leave their line with the events and scheduled wake-ups that change their
+//! Loans enter, change and leave their entry with the events and scheduled day-end processing that change their
 //! positions. Day-end posts the difference from the previous day as accrued interest against interest income.
 //! When an instalment is billed, its loan restarts from zero on the due date, so the receivable replaces the
 //! accrual. Between day-ends the account reflects the last day-end. An event that changes what its loan had
 //! earned by then (a settlement, a backdated draw, a write-off) also posts that difference, so that no
 //! interest is recognised twice.
 //!
-//! **Invariants.** The lines equal the sum of every loan's accrual, as derived from its record or its fold;
-//! the audit recalculates them. A line whose sums are zero is removed. Loans that are non-accrual, written
-//! off, sold or settled are in no line. Amounts are below 2^80, ticks below 2^27 and loans fewer than 2^32,
+//! **Invariants.** The entries equal the sum of every loan's accrual, as derived from its record or its fold;
+//! the audit recalculates them. An entry whose sums are zero is removed. Loans that are non-accrual, written
+//! off, sold or settled are in no entry. Amounts are below 2^80, ticks below 2^27 and loans fewer than 2^32,
 //! so no sum overflows 128 bits. **Out of scope.** Penalty interest and late fees, which are charged daily
 //! and are part of the positions. Tested in `tests/compact.rs` (compact states against the fold) and
 //! `tests/loan_model` (against a day-by-day model).

@@ -258,7 +258,7 @@ fn reported_classification(lifecycle: &LoanLifecycle<'_>, product: &Product, as_
     Classification { days_past_due, class: Class::Loss, stage: 3, is_non_accrual: false }
 }
 
-/// Returns the schedule that an approved loan would have if its line were fully drawn on its opening date.
+/// Returns the schedule that an approved loan would have if its credit line were fully drawn on its opening date.
 fn schedule_if_fully_drawn(loan: &Loan) -> Vec<Row> {
     let Some(amount) = loan.line else { return Vec::new() };
     let kind = EventKind::Disburse { amount };

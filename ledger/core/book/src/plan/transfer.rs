@@ -249,11 +249,11 @@ impl PlanningView<'_> {
         Ok(spending)
     }
 
-    /// Returns whether a late entry is dated in a closed period.
+    /// Returns whether a backdated entry is dated in a closed period.
     #[cold]
     fn is_in_closed_period(&self, request: TransferRequest<'_>) -> bool {
         let value_on = Day::from_number(request.transfer.user_data_32.cast_signed());
-        // The reversal of a late entry has the same code but takes effect today.
+        // The reversal of a backdated entry has the same code but takes effect today.
         self.book.behaviour().rejects_late_entries_in_closed_periods()
             && reversed_payment_id(request.transfer).is_none()
             && request.initiator == Originator::Client

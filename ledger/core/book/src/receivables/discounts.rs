@@ -5,12 +5,12 @@
 //! transfer per bank account. When the debtor pays, the account that bought the part is therefore back at
 //! zero.
 //!
-//! Discounts with the same two dates are merged into one entry, called a line, so the cost of a day-end is
-//! proportional to the number of distinct date pairs among the parts held. When a part leaves, its line is removed
+//! Discounts with the same two dates are merged into one accrual entry, so the cost of a day-end is
+//! proportional to the number of distinct date pairs among the parts held. When a part leaves, its entry is removed
 //! and the proceeds above its carrying amount are recognised immediately: the rest of the discount, penalty
 //! interest, or a loss if it was sold for less.
 //!
-//! **Invariant.** A holder's lines are those of the parts that it bought and still holds, according to the claims'
+//! **Invariant.** A holder's entries are those of the parts that it bought and still holds, according to the claims'
 //! assignments ([`Receivables::discounts_on_held_parts`]). **Limit.** A part bought by an account on a different
 //! shard from the debtor's earns nothing here, unless a split separated the two.
 
@@ -26,14 +26,14 @@ use std::collections::BTreeMap;
 /// The first day of a discount's accrual and the day by which it is fully earned.
 type AccrualPeriod = (i32, i32);
 
-/// Discounts in minor units, by accrual period. Each entry is one line; see the module documentation.
+/// Discounts in minor units, by accrual period. See the module documentation.
 pub(crate) type DiscountsByAccrualPeriod = BTreeMap<AccrualPeriod, i128>;
 
 /// The discount income of one of the bank's accounts.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct EarnedDiscounts {
     pub(crate) lines: DiscountsByAccrualPeriod,
-    /// The income from `lines` that is already posted to the general ledger.
+    /// The income from the accrual entries in `lines` that is already posted to the general ledger.
     pub(crate) posted: i128,
     /// Other income that is earned but not posted yet.
     pub(crate) due: i128,
@@ -50,7 +50,7 @@ impl EarnedDiscounts {
         self.discount_earned_by(day).saturating_sub(self.posted).saturating_add(self.due)
     }
 
-    /// Replaces the lines `before` with the lines `after`.
+    /// Replaces the accrual entries `before` with the entries `after`.
     pub(crate) fn replace_discount_accruals(
         &mut self,
         before: &DiscountsByAccrualPeriod,
@@ -71,7 +71,7 @@ impl EarnedDiscounts {
     }
 }
 
-/// Returns the discount earned on `lines` by the start of a day.
+/// Returns the discount earned on the accrual entries in `lines` by the start of a day.
 pub(crate) fn earned_by(lines: &DiscountsByAccrualPeriod, day: i32) -> i128 {
     let rational = |number: i128| BigRational::from_integer(BigInt::from(number));
     let mut exact = BigRational::zero();

@@ -2,14 +2,14 @@
 //! individually.
 //!
 //! Variable-size data (the less common loan commands, loan-specific terms) is written here once and referenced
-//! by the number of its first line, the store's 32-byte allocation unit. An entry is its length followed by its
-//! bytes, zero-padded to a whole number of lines.
+//! by the number of its first block, the store's 32-byte allocation unit. An entry is its length followed by its
+//! bytes, zero-padded to a whole number of blocks.
 
 use crate::pages::{TieredTable, per_page};
 use std::ops::Range;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The size of a line in bytes.
+/// The size of a block in bytes.
 const BLOB_BLOCK_BYTES: usize = 32;
 
 /// The allocation unit of the store.
@@ -17,7 +17,7 @@ const BLOB_BLOCK_BYTES: usize = 32;
 #[repr(C)]
 pub(crate) struct BlobBlock([u8; BLOB_BLOCK_BYTES]);
 
-/// The lines of a blob store.
+/// The blocks of a blob store.
 pub(crate) type BlobBlockTable = TieredTable<BlobBlock, { per_page::<BlobBlock>() }>;
 
 /// An append-only blob store. See the module documentation.
@@ -32,7 +32,7 @@ fn stored_entry_bytes(entry: &[u8]) -> Option<usize> {
 }
 
 impl BlobStore {
-    /// Appends an entry and returns the number of its first line.
+    /// Appends an entry and returns the number of its first block.
     pub(crate) fn write(&mut self, bytes: &[u8]) -> u64 {
         let position = u64::try_from(self.lines.len()).unwrap_or(u64::MAX);
         let len = u32::try_from(bytes.len()).expect("an entry is no longer than a command");
@@ -47,7 +47,7 @@ impl BlobStore {
         position
     }
 
-    /// Returns the lines of the entry at a position, or `None` if no valid entry can start there.
+    /// Returns the blocks of the entry at a position, or `None` if no valid entry can start there.
     pub(crate) fn entry_block_range(&self, position: u64) -> Option<Range<usize>> {
         let first = usize::try_from(position).ok().filter(|first| *first < self.lines.len())?;
         let end =

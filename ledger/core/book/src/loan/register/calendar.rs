@@ -1,9 +1,9 @@
 //! A schedule of the loans whose state changes automatically on each day. It costs four bytes per loan and
 //! avoids a scan.
 //!
-//! A loan's record holds a single wake date: the next day on which day-end must process it. For each day, the calendar
-//! lists every loan that was ever scheduled for it, and entries whose loan now has another wake date are skipped. A
-//! day's loans are processed in slot order, so neither a restart nor the chunk size changes the order.
+//! A loan's record holds only the next day on which day-end must process it. For each day, the calendar lists every
+//! loan that was ever scheduled for it, and entries whose loan now has another processing day are skipped. A day's
+//! loans are processed in slot order, so neither a restart nor the chunk size changes the order.
 
 use super::LoanSlot;
 use fen_terms::Day;
@@ -18,22 +18,22 @@ struct LoansScheduledForDay {
     is_sorted: bool,
 }
 
-/// The wake-up schedule of loans. See the module documentation.
+/// The day-end processing schedule of loans. See the module documentation.
 #[derive(Default)]
 pub(crate) struct LoanDayEndSchedule {
     days: BTreeMap<Day, LoansScheduledForDay>,
 }
 
 impl LoanDayEndSchedule {
-    /// Schedules a loan to wake on a day.
+    /// Schedules a loan for processing on a day.
     pub(crate) fn schedule(&mut self, day: Day, slot: LoanSlot) {
         let bucket = self.days.entry(day).or_default();
         bucket.slots.push(slot);
         bucket.is_sorted = false;
     }
 
-    /// Returns the first day on which a loan is still scheduled. `next_processing_day` returns a loan's actual wake
-    /// date.
+    /// Returns the first day on which a loan is still scheduled. `next_processing_day` returns the day in a loan's
+    /// record.
     pub(crate) fn first_day(&mut self, next_processing_day: impl Fn(LoanSlot) -> Option<Day>) -> Option<Day> {
         loop {
             let mut entry = self.days.first_entry()?;
@@ -50,7 +50,7 @@ impl LoanDayEndSchedule {
         }
     }
 
-    /// Removes and returns at most `limit` loans that wake on a day.
+    /// Removes and returns at most `limit` loans that are scheduled for a day.
     pub(crate) fn take_loans_scheduled_on(
         &mut self,
         day: Day,

@@ -209,7 +209,7 @@ impl LoanRecord {
         Day::from_number(self.next_processing_day).filter(|_| !self.has_moved_to_other_shard())
     }
 
-    /// Sets the next wake date.
+    /// Sets the next day on which day-end must process the loan.
     pub(crate) fn set_next_processing_day(&mut self, next_processing_day: Option<Day>) {
         self.next_processing_day = next_processing_day.map_or(NO_DAY, Day::number);
     }

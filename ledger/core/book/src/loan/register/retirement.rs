@@ -1,7 +1,7 @@
 //! Decides which loans are evicted from memory (retired), and reads them back. See [`retirement`](crate::retirement).
 //!
-//! **Invariants.** A retired loan is on no list that a restart derives from the loans: it has no wake date, owes
-//! no principal, is not unsettled and holds no subsidy. Its id and account are in the stored indexes. An event
+//! **Invariants.** A retired loan is on no list that a restart derives from the loans: it has no next processing day,
+//! owes no principal, is not unsettled and holds no subsidy. Its id and account are in the stored indexes. An event
 //! leaves memory only after its loan.
 
 #![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]

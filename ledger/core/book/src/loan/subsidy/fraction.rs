@@ -1,8 +1,8 @@
 //! Calculates which fraction of an instalment's interest is subsidised if its days bear different rates.
 //!
 //! An instalment's interest has up to three parts: interest that earlier periods deferred to it, interest that
-//! an event froze in `interest_settled` (set-aside interest), and interest that accrues from its first accrual
-//! day. A row does not store the days of the second part, so **an event that sets interest aside records its
+//! an event froze in `interest_settled` (frozen interest), and interest that accrues from its first accrual
+//! day. A row does not store the days of the second part, so **an event that freezes interest records its
 //! subsidised fraction first**.
 
 use super::{ChargedDays, Subsidy};
@@ -133,7 +133,7 @@ impl LoanLifecycle<'_> {
         recorded.unwrap_or_else(|| self.latest_subsidy_fraction())
     }
 
-    /// Records the subsidised fraction of interest that was set aside at a single rate, before that rate changes.
+    /// Records the subsidised fraction of interest that was frozen at a single rate, before that rate changes.
     pub(super) fn record_single_rate_subsidy_fractions(&mut self, on: Day) {
         let settled = self.current_instalment_index(on).filter(|_| self.is_settled_early);
         let latest = self.latest_subsidy_fraction();
@@ -144,7 +144,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Records the subsidised fraction of a period's interest for these days, before that interest is set aside.
+    /// Records the subsidised fraction of a period's interest for these days, before that interest is frozen.
     pub(in crate::loan) fn record_period_subsidy_fraction(&mut self, index: usize, days: ChargedDays) {
         // After an early settlement, the subsidised fraction of the interest that it charged is already recorded.
         if self.subsidises_by_day && !self.is_settled_early {
@@ -152,7 +152,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Records the combined subsidised fraction of a row's set-aside interest and the deferred interest that is
+    /// Records the combined subsidised fraction of a row's frozen interest and the deferred interest that is
     /// about to be added to it.
     pub(in crate::loan) fn record_deferred_subsidy_fraction(&mut self, index: usize) {
         if let Some(row) = self.rows.get(index).filter(|_| self.subsidises_by_day && !self.is_settled_early) {
@@ -160,7 +160,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Records the combined subsidised fraction of a row's set-aside interest and `interest`, which accrued at
+    /// Records the combined subsidised fraction of a row's frozen interest and `interest`, which accrued at
     /// the latest rate and is about to be added to it.
     pub(in crate::loan) fn record_combined_subsidy_fraction(&mut self, index: usize, interest: Money) {
         let Some(row) = self.rows.get(index).filter(|_| self.subsidises_by_day) else { return };

@@ -37,7 +37,7 @@ impl LoanPlanner<'_> {
         Ok(LoanPlan::for_expanded_loan(loan, &evaluation, None, None, today))
     }
 
-    /// Checks that a line's terms would be valid if it were fully drawn on its opening date.
+    /// Checks that a credit line's terms would be valid if it were fully drawn on its opening date.
     pub(super) fn check_credit_line_terms(
         &self,
         operation: &LoanOrder,

@@ -37,7 +37,7 @@ impl LoanPlanner<'_> {
     }
 
     /// Rejects new activity for a closed customer, who may neither owe more nor be paid. Recoveries on
-    /// written-off debt are still accepted. A line can be opened only for a customer who could receive a
+    /// written-off debt are still accepted. A credit line can be opened only for a customer who could receive a
     /// disbursement.
     pub(super) fn check_customer_status(&self, operation: &LoanOrder) -> Result<(), Status> {
         if !self.loans.behaviour.rejects_loan_events_of_closed_customers() {

@@ -78,7 +78,7 @@ impl Receivables {
             if !is_bank_account {
                 continue;
             }
-            // By the invariant, a holder without lines has no discount. That is the common case, and it
+            // By the invariant, a holder without accrual entries has no discount. That is the common case, and it
             // avoids scanning the claim's history.
             let has_lines = self.discounts.get(&holder).is_some_and(|earned| !earned.lines.is_empty());
             let buys = holder == to && assignment.has_state_flag(FLAG_BOUGHT_BY_BANK);
