@@ -6,6 +6,10 @@
 //! It then applies them together, which is cheaper than waking its state machine for each. Any other notice waits
 //! for [`COMMIT_NOTIFICATION_DELAY`], and is omitted if the next entry carries its commit index in the meantime.
 //!
+//! Every node is a replica of the cluster directory, most as learners, which no commit waits for. After deferrable
+//! entries, a stream to such a learner pauses for [`DIRECTORY_LEARNER_PAUSE`], so that the next ones share a request.
+//! Otherwise the leader would send each entry to each node separately. A pause can delay any entry, on learners only.
+//!
 //! **Invariants.** Omitting a notice delays only when a follower applies an entry, by at most one heartbeat
 //! interval. The commit of every other entry is announced within that delay. A stream that has carried no entry loses no
 //! request, because the library probes a follower's log with such streams and needs their responses.
@@ -15,6 +19,9 @@ use std::time::Duration;
 
 /// How long a notice waits for the next entry. Clients get their responses from the leader and do not wait for it.
 pub(crate) const COMMIT_NOTIFICATION_DELAY: Duration = Duration::from_millis(2);
+
+/// See the module documentation.
+pub(crate) const DIRECTORY_LEARNER_PAUSE: Duration = Duration::from_millis(200);
 
 /// Returns whether followers may learn of an entry's commit with the next heartbeat.
 pub type DeferCommitNotificationFn = fn(&EntryBatch) -> bool;
@@ -46,9 +53,19 @@ impl CommitNotificationState {
         self.last_sent.is_some()
     }
 
+    /// Returns whether the follower lacks only the commits of deferrable entries.
+    fn is_deferring(&self) -> bool {
+        self.last_sent > self.last_urgent && self.announced >= self.last_urgent
+    }
+
+    /// Returns whether a learner's stream may pause: it has carried all committed entries, and nothing is urgent.
+    pub(crate) fn allows_pause(&self, committed: Option<u64>) -> bool {
+        self.is_deferring() && self.last_sent >= committed
+    }
+
     /// Returns whether the request must carry this commit index, and if so records it.
     pub(crate) fn announce_commit_if_due(&mut self, committed: Option<u64>) -> bool {
-        let is_deferred = self.last_sent > self.last_urgent && self.announced >= self.last_urgent;
+        let is_deferred = self.is_deferring();
         if !is_deferred {
             self.announced = self.announced.max(committed);
         }
@@ -68,6 +85,17 @@ mod tests {
     ) -> bool {
         notices.record_entry(index, is_deferrable);
         notices.announce_commit_if_due(Some(committed))
+    }
+
+    #[test]
+    fn stream_pauses_only_when_it_has_caught_up_and_nothing_is_urgent() {
+        let mut notices = CommitNotificationState::default();
+        notices.record_entry(5, false);
+        notices.record_entry(6, true);
+        assert!(!notices.allows_pause(Some(4)), "the commit of entry 5 is still to be announced");
+        notices.announce_commit_if_due(Some(5));
+        assert!(notices.allows_pause(Some(5)));
+        assert!(!notices.allows_pause(Some(7)), "the learner is behind");
     }
 
     #[test]

@@ -3,7 +3,9 @@
 
 use crate::adapter::RaftSnapshot;
 use crate::codec::{self, BytesReader, BytesWriter};
-use crate::commit_notices::{COMMIT_NOTIFICATION_DELAY, CommitNotificationState, DeferCommitNotificationFn};
+use crate::commit_notices::{
+    COMMIT_NOTIFICATION_DELAY, CommitNotificationState, DIRECTORY_LEARNER_PAUSE, DeferCommitNotificationFn,
+};
 use crate::executor::Executor;
 use crate::idle::HeartbeatActivity;
 use crate::inbox;
@@ -77,7 +79,11 @@ pub(crate) struct PeerClientFactory {
     pub(crate) tail: Arc<SharedLogTail>,
     pub(crate) activity: HeartbeatActivity,
     pub(crate) is_deferrable: DeferCommitNotificationFn,
+    pub(crate) is_learner: LearnerCheck,
 }
+
+/// Returns whether a node is not a voter of the group. It is set once Raft has started.
+pub(crate) type LearnerCheck = Arc<std::sync::OnceLock<Box<dyn Fn(u64) -> bool + Send + Sync>>>;
 
 impl RaftNetworkFactory<RaftTypes> for PeerClientFactory {
     type Network = PeerClient;
@@ -110,6 +116,7 @@ impl PeerClientFactory {
                 node: target,
                 term: self.tail.lock_state().vote_term(),
                 tail: self.tail.clone(),
+                is_learner: self.is_learner.clone(),
             },
         }
     }
@@ -121,6 +128,13 @@ struct FollowerContext {
     node: u64,
     term: u64,
     tail: Arc<SharedLogTail>,
+    is_learner: LearnerCheck,
+}
+
+impl FollowerContext {
+    fn is_learner(&self) -> bool {
+        self.is_learner.get().is_some_and(|is_learner| is_learner(self.node))
+    }
 }
 
 /// A group's client for one peer.
@@ -193,7 +207,7 @@ impl NetStreamAppend<RaftTypes> for PeerClient {
         let mut call = self.data_link.open();
         call.send_end_on_drop();
         let (window, in_flight) = mpsc::channel(IN_FLIGHT_APPENDS_MAX);
-        let log = (self.group, self.follower.tail.clone());
+        let log = (self.group, self.follower.clone());
         let send_task = SendTask::start(input, call.sender(), log, window, self.is_deferrable);
         let state =
             Some(ResponseStream { call, in_flight, follower: self.follower.clone(), _send_task: send_task });
@@ -204,7 +218,7 @@ impl NetStreamAppend<RaftTypes> for PeerClient {
             // A match reported for a request without entries may refer to the follower's snapshot rather than
             // its log.
             if let (Ok(Ok(Some(matching))), true) = (&response, has_entries) {
-                let FollowerContext { node, term, tail } = &state.follower;
+                let FollowerContext { node, term, tail, .. } = &state.follower;
                 tail.lock_state().peers.record_acknowledgement(
                     *node,
                     *term,
@@ -254,7 +268,7 @@ impl SendTask {
     fn start<S>(
         input: S,
         sender: fen_net::CallSender,
-        (group, tail): (GroupId, Arc<SharedLogTail>),
+        (group, follower): (GroupId, FollowerContext),
         window: mpsc::Sender<bool>,
         is_deferrable: DeferCommitNotificationFn,
     ) -> Self
@@ -266,7 +280,10 @@ impl SendTask {
             let (mut notices, mut announced) = (CommitNotificationState::default(), None);
             let send = async |request: AppendEntriesRequest<RaftTypes>| {
                 window.send(!request.entries.is_empty()).await.is_ok()
-                    && sender.send(kind::APPEND, group.0, encode_append(request, &tail)).await.is_ok()
+                    && sender
+                        .send(kind::APPEND, group.0, encode_append(request, &follower.tail))
+                        .await
+                        .is_ok()
             };
             // A notice that waits for an entry to carry its commit index, and its deadline.
             let mut delayed: Option<(AppendEntriesRequest<RaftTypes>, Instant)> = None;
@@ -288,7 +305,8 @@ impl SendTask {
                     notices.record_entry(entry.log_id.index, can_wait);
                 }
                 let has_entries = !request.entries.is_empty();
-                if notices.announce_commit_if_due(request.leader_commit.map(|committed| committed.index)) {
+                let committed = request.leader_commit.map(|committed| committed.index);
+                if notices.announce_commit_if_due(committed) {
                     announced = request.leader_commit;
                 } else if has_entries {
                     request.leader_commit = announced;
@@ -304,6 +322,11 @@ impl SendTask {
                     ));
                 } else if !send(request).await {
                     return;
+                } else if group == GroupId::DIRECTORY
+                    && notices.allows_pause(committed)
+                    && follower.is_learner()
+                {
+                    tokio::time::sleep(DIRECTORY_LEARNER_PAUSE).await;
                 }
             }
         }))

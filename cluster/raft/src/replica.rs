@@ -72,6 +72,7 @@ impl Replica {
             let log = context.log_writer.group_log(id);
             let (links, executor, activity) =
                 (context.links.clone(), executor.clone(), HeartbeatActivity::default());
+            let is_learner = crate::network::LearnerCheck::default();
             let network = PeerClientFactory {
                 group: id,
                 links: links.clone(),
@@ -79,12 +80,19 @@ impl Replica {
                 tail: log.tail(),
                 activity: activity.clone(),
                 is_deferrable,
+                is_learner: is_learner.clone(),
             };
             let config = Arc::new(build_raft_config(context)?);
             let stalled = log.stalled();
             let raft = Raft::new(context.node.0, config, network, log.clone(), adapter)
                 .await
                 .map_err(group_stopped_error)?;
+            let metrics = raft.server_metrics();
+            is_learner.get_or_init(|| {
+                Box::new(move |node| {
+                    metrics.borrow_watched().membership_config.voter_ids().all(|voter| voter != node)
+                })
+            });
             let lease = Duration::from_millis(context.timing.election_ms_max);
             let leader_contact = LeaderContact::new(context.log_writer.opened_at(), lease);
             let clock = HeartbeatTimer {

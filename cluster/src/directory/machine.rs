@@ -412,6 +412,16 @@ impl StateMachine for DirectoryMachine {
         Ok(MachineResponse::default())
     }
 
+    /// Only the leader serves the payment file registry.
+    fn commit_deferral_predicate(&self) -> fen_raft::DeferCommitNotificationFn {
+        |entry| {
+            matches!(
+                entry.body.first(),
+                Some(&(FILE_REGISTRY_TAG | FILE_REGISTRY_TIMED_TAG | FILE_REGISTRY_REQUESTER_TAG))
+            )
+        }
+    }
+
     fn checkpoint(&mut self, mark: SnapshotMetadata) -> io::Result<CheckpointProgress> {
         let bytes = self.encode_state(&mark);
         self.write(&bytes)?;
