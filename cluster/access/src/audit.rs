@@ -297,7 +297,7 @@ fn read_including_active_file(
         let search_key = query.index_key();
         let offsets = match &search_key {
             Some(_) if open.path == *path => Some(open.offsets.clone()),
-            Some(search_key) => index::find_line_offsets(path, index::index_key(search_key))?,
+            Some(search_key) => index::find_line_offsets_for_key(path, index::index_key(search_key))?,
             None => None,
         };
         let mut file_entries = match offsets {

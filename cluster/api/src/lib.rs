@@ -121,7 +121,7 @@ pub const MERGED_BATCH_METADATA_KEY: &str = "fen-merged";
 /// The response metadata key by which a node announces that it honours [`MERGED_BATCH_METADATA_KEY`] and accepts merged
 /// batches from this caller. The value is the number of shards: with several, a merged batch should time out
 /// early, because one of them may be down.
-pub const ACCEPTS_MERGED_METADATA_KEY: &str = "fen-accepts-merged";
+pub const ACCEPTS_MERGED_BATCHES_METADATA_KEY: &str = "fen-accepts-merged";
 
 /// The response metadata key by which a node reports that it sent the request to a shard more than once.
 pub const RETRIED_METADATA_KEY: &str = "fen-retried";

@@ -103,7 +103,7 @@ impl PeerVersions {
 
     /// Returns a receiver that yields the reason once a peer detects that this node runs on a stale copy of
     /// its disk.
-    pub fn stale_disk(&self) -> watch::Receiver<Option<StaleDiskError>> {
+    pub fn subscribe_to_stale_disk(&self) -> watch::Receiver<Option<StaleDiskError>> {
         self.disk.stale()
     }
 

@@ -27,7 +27,7 @@ use fen_access::token::TokenError;
 use fen_access::{EnforcementMode, Principal};
 use fen_api::report::EventKind;
 use fen_api::{
-    ACCEPTS_MERGED_METADATA_KEY, APPROVAL_REASON_METADATA_KEY, MERGED_BATCH_METADATA_KEY,
+    ACCEPTS_MERGED_BATCHES_METADATA_KEY, APPROVAL_REASON_METADATA_KEY, MERGED_BATCH_METADATA_KEY,
     RETRIED_METADATA_KEY,
 };
 use fen_net::CertificateId;
@@ -216,7 +216,9 @@ pub(crate) async fn authorise_and_forward_call(
         };
     sites::add_standby_lag_to_staleness(&context, &mut response);
     if may_merge_calls(&directory, &caller) {
-        response.headers_mut().insert(ACCEPTS_MERGED_METADATA_KEY, HeaderValue::from(directory.shards.len()));
+        response
+            .headers_mut()
+            .insert(ACCEPTS_MERGED_BATCHES_METADATA_KEY, HeaderValue::from(directory.shards.len()));
     }
     if caller.was_retried() {
         response.headers_mut().insert(RETRIED_METADATA_KEY, HeaderValue::from_static("true"));

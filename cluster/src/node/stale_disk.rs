@@ -163,7 +163,7 @@ async fn attempt_handshake(link: &Link) -> HandshakeResult {
 /// Retries the handshake with a peer until it succeeds or times out. A peer that may be running gets a longer
 /// timeout.
 async fn handshake_with_retry(links: &LinkPool, node: NodeId, link: Link) {
-    let (stale, started) = (links.peer_versions().stale_disk(), Instant::now());
+    let (stale, started) = (links.peer_versions().subscribe_to_stale_disk(), Instant::now());
     loop {
         let result = attempt_handshake(&link).await;
         let is_rejected =
@@ -217,7 +217,7 @@ pub(crate) async fn watch_for_stale_disks(
 /// Waits until a peer reports that this node's disk is outdated, then stops all groups and returns the
 /// reason.
 async fn stop_groups_when_disk_is_stale(links: &LinkPool, router: &ShardRouter) -> String {
-    let mut stale = links.peer_versions().stale_disk();
+    let mut stale = links.peer_versions().subscribe_to_stale_disk();
     let detected = stale.wait_for(Option::is_some).await.map(|reason| reason.clone());
     let Ok(Some(reason)) = detected else { return std::future::pending().await };
     tracing::error!(%reason, "stale disk: this node is leaving all its groups");

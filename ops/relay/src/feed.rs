@@ -98,11 +98,11 @@ impl EventReader {
     /// Spawns the reader task, which ends when the receiver is dropped.
     pub(crate) fn start(self) -> mpsc::Receiver<EventPage> {
         let (pages, receiver) = mpsc::channel(4);
-        tokio::spawn(self.read(pages));
+        tokio::spawn(self.stream_feed_pages(pages));
         receiver
     }
 
-    async fn read(mut self, pages: mpsc::Sender<EventPage>) {
+    async fn stream_feed_pages(mut self, pages: mpsc::Sender<EventPage>) {
         let mut feed = self.client.feed(self.request.clone());
         loop {
             let page = tokio::select! {

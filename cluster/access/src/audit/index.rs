@@ -118,7 +118,7 @@ fn read_u32(bytes: &[u8]) -> u32 {
 }
 
 /// Returns the offsets of a key's lines in ascending order, or `None` if the file has no index yet.
-pub(super) fn find_line_offsets(log_path: &Path, target_key: u32) -> io::Result<Option<Vec<u32>>> {
+pub(super) fn find_line_offsets_for_key(log_path: &Path, target_key: u32) -> io::Result<Option<Vec<u32>>> {
     let index = match File::open(index_path(log_path)) {
         Ok(index) => index,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),

@@ -10,7 +10,7 @@ use crate::nodes::NodePool;
 use crate::tls_diagnosis::{detect_tls_required, diagnose_tls};
 use crate::token::AuthChannel;
 use crate::{
-    ACCEPTS_MERGED_METADATA_KEY, LEADER_ADDRESS_METADATA_KEY, RESPONSE_AGE_METADATA_KEY,
+    ACCEPTS_MERGED_BATCHES_METADATA_KEY, LEADER_ADDRESS_METADATA_KEY, RESPONSE_AGE_METADATA_KEY,
     RETRY_DELAY_METADATA_KEY,
 };
 use std::sync::PoisonError;
@@ -179,8 +179,9 @@ impl Client {
     }
 
     pub(super) fn record_response(&self, index: usize, metadata: &tonic::metadata::MetadataMap) {
-        let shards =
-            metadata.get(ACCEPTS_MERGED_METADATA_KEY).and_then(|value| value.to_str().ok()?.parse().ok());
+        let shards = metadata
+            .get(ACCEPTS_MERGED_BATCHES_METADATA_KEY)
+            .and_then(|value| value.to_str().ok()?.parse().ok());
         self.with_node_pool(|nodes| nodes.record_response(index, shards));
         self.apply_leader_and_retry_hints(metadata);
     }

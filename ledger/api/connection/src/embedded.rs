@@ -90,7 +90,7 @@ impl Connection for Ledger {
         None
     }
 
-    fn commands(&self) -> u64 {
+    fn received_command_count(&self) -> u64 {
         Ledger::commands(self)
     }
 }

@@ -73,7 +73,7 @@ pub trait Connection: Send + Sync {
 
     /// Returns the number of commands received from all clients, if known. Long-running jobs use it to yield
     /// to other traffic.
-    fn commands(&self) -> u64 {
+    fn received_command_count(&self) -> u64 {
         0
     }
 

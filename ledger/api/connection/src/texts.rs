@@ -6,7 +6,7 @@
 use crate::ConnectionError;
 use std::fmt::Debug;
 
-/// A chunk of a file's texts to upload to the nodes.
+/// A chunk of a payment file's remittance texts (the payers' messages to payees), to be uploaded to the nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RemittanceChunk {
     /// The file's key.

@@ -15,7 +15,7 @@ use crate::store::CustomerStore;
 use data_encoding::BASE64;
 use fen_connection::ConnectionError;
 pub use fen_encryption::Keys;
-use fen_encryption::{EncryptedWriter, FileContent};
+use fen_encryption::{EncryptedWriter, FileContentReader};
 use jiff::{SignedDuration, Timestamp};
 use std::collections::HashMap;
 use std::fs::{self, File};
@@ -246,7 +246,7 @@ fn for_each_entry(
     keys: Option<Arc<Keys>>,
     visit: &mut dyn FnMut(SealedEntry) -> io::Result<()>,
 ) -> io::Result<()> {
-    let content = FileContent::open(path, || Ok(keys))?;
+    let content = FileContentReader::open(path, || Ok(keys))?;
     let mut reader = BufReader::with_capacity(256 << 10, content.reader_at(0));
     let mut magic = [0; MAGIC.len()];
     reader.read_exact(&mut magic)?;

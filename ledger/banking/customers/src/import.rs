@@ -51,7 +51,7 @@ impl<R: Read> CustomerImport<R> {
     ///
     /// # Errors
     /// Returns an error if a required column is missing or the file cannot be read.
-    pub fn open(reader: R, encoding: Option<TextEncoding>) -> Result<Self, HeaderError> {
+    pub fn from_reader(reader: R, encoding: Option<TextEncoding>) -> Result<Self, HeaderError> {
         let names = KNOWN_COLUMN_NAMES.iter().flat_map(|(_, names)| names.iter());
         let names = names.flat_map(|name| [(*name).to_owned(), normalize_column_name(name)]);
         let form = TableConfig {
@@ -304,7 +304,7 @@ mod tests {
 
     /// Returns the number, name and address of each row, or its error.
     fn describe_imported_rows(text: &str) -> Vec<String> {
-        let mut import = CustomerImport::open(text.as_bytes(), None).unwrap();
+        let mut import = CustomerImport::from_reader(text.as_bytes(), None).unwrap();
         let mut rows = Vec::new();
         loop {
             match import.next_row() {
@@ -356,7 +356,7 @@ mod tests {
         assert_eq!(results[2], "line 4: customer 1001 has a different name on line 2");
         let text = "Kundennummer;Name;Strasse;PLZ;Ort;Filiale\n5;Anna;Hauptstr. 5;01067;Dresden;7\n";
         assert_eq!(describe_imported_rows(text), ["5 Anna | Hauptstr. 5, 01067, Dresden | "]);
-        let import = CustomerImport::open(text.as_bytes(), None).unwrap();
+        let import = CustomerImport::from_reader(text.as_bytes(), None).unwrap();
         assert_eq!(import.unknown_columns(), ["Filiale"]);
     }
 
@@ -368,14 +368,15 @@ mod tests {
         assert_eq!(results[1], "line 3: 'x' is not a valid customer number");
         assert!(results[2].starts_with("line 4: identity: '4.40301E+17' was truncated"), "{results:?}");
         assert_eq!(results[3..], ["8 D |  | 1", "line 6: '0' is not a valid customer number"]);
-        let missing = CustomerImport::open(&b"a,b\n1,2\n"[..], None).err().unwrap().to_string();
+        let missing = CustomerImport::from_reader(&b"a,b\n1,2\n"[..], None).err().unwrap().to_string();
         assert!(
             missing.contains("customer's number") && missing.ends_with("the file has: a, b"),
             "{missing}"
         );
-        let nameless = CustomerImport::open(&b"customer,phone\n1,2\n"[..], None).err().unwrap().to_string();
+        let nameless =
+            CustomerImport::from_reader(&b"customer,phone\n1,2\n"[..], None).err().unwrap().to_string();
         assert!(nameless.contains("no column for names"), "{nameless}");
-        let mut other = CustomerImport::open(&b"customer,name\n1,M\xfcller\n"[..], None).unwrap();
+        let mut other = CustomerImport::from_reader(&b"customer,name\n1,M\xfcller\n"[..], None).unwrap();
         let (line, error) = other.next_row().unwrap_err();
         assert!(line == 2 && error.to_string().contains("--encoding windows-1252"), "{error}");
         assert_eq!(other.next_row(), Ok(None), "no rows follow an encoding error");
@@ -395,8 +396,12 @@ mod tests {
             ("Name;Name", "Anna;Bernd", ["Anna", "Bernd"]),
         ] {
             let text = format!("CustomerID;{header}\n1;{row}\n");
-            let details =
-                CustomerImport::open(text.as_bytes(), None).unwrap().next_row().unwrap().unwrap().details;
+            let details = CustomerImport::from_reader(text.as_bytes(), None)
+                .unwrap()
+                .next_row()
+                .unwrap()
+                .unwrap()
+                .details;
             assert_eq!([DetailField::Name, DetailField::OtherName].map(|field| details.get(field)), names);
         }
     }
@@ -404,7 +409,7 @@ mod tests {
     #[test]
     fn repeated_and_unnamed_columns_are_not_dropped_silently() {
         let text = "id,name,,E Mail,e_mail\n1,A,x,a@b.example,c@d.example\n";
-        let mut import = CustomerImport::open(text.as_bytes(), None).unwrap();
+        let mut import = CustomerImport::from_reader(text.as_bytes(), None).unwrap();
         let details = import.next_row().unwrap().unwrap().details;
         assert_eq!(details.get(DetailField::Email), "a@b.example, c@d.example");
         assert_eq!(import.unknown_columns(), ["#3"]);

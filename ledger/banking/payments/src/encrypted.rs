@@ -10,7 +10,7 @@
 
 use crate::paced_write::SequentialFileWriter;
 use fen_encryption::chunked::OwnedDecryptingReader;
-use fen_encryption::{EncryptedWriter, FileContent, Keys};
+use fen_encryption::{EncryptedWriter, FileContentReader, Keys};
 use serde::Deserialize;
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -87,13 +87,13 @@ fn root_directory(part: &Path) -> &Path {
 }
 
 /// Opens a part of a payment file, whether or not it is encrypted.
-pub(crate) fn open(path: &Path) -> io::Result<FileContent> {
+pub(crate) fn open(path: &Path) -> io::Result<FileContentReader> {
     // The key may have been rotated since it was cached.
-    FileContent::open(path, || load_keys(root_directory(path), false)).or_else(|error| {
+    FileContentReader::open(path, || load_keys(root_directory(path), false)).or_else(|error| {
         if error.kind() == io::ErrorKind::NotFound {
             return Err(error);
         }
-        FileContent::open(path, || load_keys(root_directory(path), true))
+        FileContentReader::open(path, || load_keys(root_directory(path), true))
     })
 }
 

@@ -247,7 +247,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
     }
 
     fn command_count(&self) -> u64 {
-        self.0.commands()
+        self.0.received_command_count()
     }
 
     fn send(&self, openings: Vec<Account>, work: ItemEventBatch) -> Result<PendingOutcomes<'_>, LedgerError> {

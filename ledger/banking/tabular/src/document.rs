@@ -52,7 +52,7 @@ pub fn read_document(reader: impl Read) -> io::Result<String> {
         let Some(error) = EncodingError::from_io_error(&error) else { return error };
         io::Error::new(io::ErrorKind::InvalidData, NotUtf8Error { line: error.line, likely: error.likely })
     })?;
-    // Old programs end lines with a lone CR, which no format read here supports.
+    // Convert the lone CR line endings of old programs to LF, because the parsers do not accept them.
     Ok(if text.contains('\r') && !text.contains('\n') { text.replace('\r', "\n") } else { text })
 }
 

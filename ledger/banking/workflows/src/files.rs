@@ -352,7 +352,7 @@ impl<'b> PaymentFiles<'b> {
         }
         let skipped = match duplicate_policy {
             DuplicatePolicy::Hold if is_new => {
-                self.hold_if_duplicates(&inspection)?;
+                self.reject_file_with_duplicates(&inspection)?;
                 DuplicateReport::default()
             }
             // Also applies to a file resumed from another directory, where the skipped items are not recorded
@@ -381,7 +381,7 @@ impl<'b> PaymentFiles<'b> {
     }
 
     /// Rejects a file that repeats earlier payments, and deletes its stored copy.
-    fn hold_if_duplicates(&self, inspection: &FileInspection) -> Result<(), PaymentFilesError> {
+    fn reject_file_with_duplicates(&self, inspection: &FileInspection) -> Result<(), PaymentFilesError> {
         let stored = self.store.open_stored(&inspection.file)?;
         let found =
             repeats::find_duplicate_payments(&self.books, &self.store, inspection, &|| stored.open_items());

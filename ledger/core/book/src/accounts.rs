@@ -228,7 +228,7 @@ impl Accounts {
     }
 
     /// Opens an account. The id must not exist yet.
-    pub(crate) fn open(&mut self, account: Account) -> AccountSlot {
+    pub(crate) fn open_account(&mut self, account: Account) -> AccountSlot {
         let slot = index_to_slot(self.table.push(account));
         self.index.insert(hash_of(account.id.get()), slot.get());
         slot

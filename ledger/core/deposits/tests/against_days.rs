@@ -7,7 +7,7 @@
 mod common;
 mod model;
 
-use common::{day, rate};
+use common::{day, parse_rate};
 use fen_deposits::*;
 use fen_terms::{Day, DayCount, Money, Percent, RoundingMode};
 use proptest::prelude::*;
@@ -18,7 +18,7 @@ fn amount() -> impl Strategy<Value = i128> {
 
 fn annual_rate() -> impl Strategy<Value = AnnualRate> {
     let rates = ["0", "0.35", "1", "2.5", "3.875", "12", "-0.5", "0.0001"];
-    prop::sample::select(rates.to_vec()).prop_map(rate)
+    prop::sample::select(rates.to_vec()).prop_map(parse_rate)
 }
 
 fn tiers() -> impl Strategy<Value = Vec<Tier>> {
@@ -167,7 +167,7 @@ proptest! {
     /// With a single rate and no compounding, each amount earns from its own value date to the end.
     #[test]
     fn whole_months_count_from_each_movement(mut deposit in deposit()) {
-        deposit.terms = DepositTerms { day_count: DepositDayCount::Months, ..DepositTerms::simple(rate("3.6")) };
+        deposit.terms = DepositTerms { day_count: DepositDayCount::Months, ..DepositTerms::simple(parse_rate("3.6")) };
         for movement in &mut deposit.movements {
             movement.amount = movement.amount.abs();
         }
@@ -190,16 +190,16 @@ proptest! {
     ) {
         let part = first * share / 100;
         let early = EarlyWithdrawalTerms {
-            way: method, annual_rate: Some(rate("0.5")), less: AnnualRate::ZERO, days: 30, part: None
+            way: method, annual_rate: Some(parse_rate("0.5")), less: AnnualRate::ZERO, days: 30, part: None
         };
         let every = if yearly { PostingEvery::Quarter } else { PostingEvery::End };
         let terms = DepositTerms {
             term: Some(Term::Months(months)),
-            held_rates: vec![HeldRate { months: 3, annual_rate: rate("1") }],
+            held_rates: vec![HeldRate { months: 3, annual_rate: parse_rate("1") }],
             early: Some(early),
             posting: Posting { every, last_day: None, booked: None },
             compounding: Compounding::None,
-            ..DepositTerms::simple(rate("4"))
+            ..DepositTerms::simple(parse_rate("4"))
         };
         let movement = |on, amount| Movement { on, amount, booked_on: None };
         let matures_on = opened_on().plus_months(i32::from(months)).unwrap();

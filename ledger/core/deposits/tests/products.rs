@@ -39,8 +39,10 @@ fn withdrawing_interest_leaves_the_principal_unchanged() {
 
 #[test]
 fn withdrawing_term_deposit_interest_is_not_an_early_withdrawal() {
-    let other =
-        EarlyWithdrawalTerms { annual_rate: Some(rate("0.05")), ..early_withdrawal(EarlyWay::OtherRate) };
+    let other = EarlyWithdrawalTerms {
+        annual_rate: Some(parse_rate("0.05")),
+        ..early_withdrawal(EarlyWay::OtherRate)
+    };
     let terms = DepositTerms {
         term: Some(Term::Months(12)),
         early: Some(other),
@@ -112,7 +114,7 @@ fn each_tax_is_rounded_separately() {
 
 #[test]
 fn overdraft_beyond_the_interest_free_buffer_is_charged_in_full() {
-    let overdraft = Overdraft { annual_rate: rate("12"), free: Money::new(20_000) };
+    let overdraft = Overdraft { annual_rate: parse_rate("12"), free: Money::new(20_000) };
     let terms = DepositTerms {
         overdraft: Some(overdraft),
         charged_overdraft: ChargedOverdraft::AllBeyondFree,
@@ -141,7 +143,7 @@ fn interest_that_covers_an_overdraft_is_consumed() {
 
 #[test]
 fn yield_excludes_overdraft_interest() {
-    let overdraft = Overdraft { annual_rate: rate("12"), free: Money::ZERO };
+    let overdraft = Overdraft { annual_rate: parse_rate("12"), free: Money::ZERO };
     let terms = DepositTerms { overdraft: Some(overdraft), ..simple("3.65") };
     // 1,000.00 earns 0.10 a day for 181 days; then the account is overdrawn by 500.00.
     let earned = calculate(&[("2026-01-01", "1000"), ("2026-07-01", "-1500")], "2027-01-01", &terms);
@@ -174,7 +176,7 @@ fn daily_weekly_and_march_year_end_posting() {
 
 #[test]
 fn early_withdrawal_pays_the_rate_for_the_time_held() {
-    let held = |months, annual_rate| HeldRate { months, annual_rate: rate(annual_rate) };
+    let held = |months, annual_rate| HeldRate { months, annual_rate: parse_rate(annual_rate) };
     let terms = DepositTerms {
         term: Some(Term::Months(12)),
         day_count: DepositDayCount::Months,
@@ -208,7 +210,7 @@ fn introductory_rate_applies_in_the_first_months() {
 #[test]
 fn partial_early_withdrawal_is_calculated_separately() {
     let other =
-        EarlyWithdrawalTerms { annual_rate: Some(rate("1")), ..early_withdrawal(EarlyWay::OtherRate) };
+        EarlyWithdrawalTerms { annual_rate: Some(parse_rate("1")), ..early_withdrawal(EarlyWay::OtherRate) };
     let terms = DepositTerms {
         term: Some(Term::Months(36)),
         day_count: DepositDayCount::Months,

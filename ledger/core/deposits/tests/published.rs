@@ -276,7 +276,7 @@ fn german_savings_book_with_a_free_withdrawal_allowance() {
     // quarter of 2 % for 90 days.
     let early = EarlyWithdrawalTerms {
         way: EarlyWay::LostDays,
-        annual_rate: Some(rate("0.5")),
+        annual_rate: Some(parse_rate("0.5")),
         less: AnnualRate::ZERO,
         days: 90,
         part: Some(fen_terms::Money::new(300_000)),
@@ -354,7 +354,7 @@ fn negative_rate_above_a_free_amount() {
 #[test]
 fn daily_overdraft_interest() {
     // fintoolspro.com: 500 overdrawn at 39.9 % for 15 days.
-    let overdraft = Overdraft { annual_rate: rate("39.9"), free: fen_terms::Money::ZERO };
+    let overdraft = Overdraft { annual_rate: parse_rate("39.9"), free: fen_terms::Money::ZERO };
     let terms = DepositTerms { overdraft: Some(overdraft), ..simple("0") };
     assert_eq!(total(&[("2026-03-01", "-500")], "2026-03-16", &terms), "-8.20");
 }
@@ -374,7 +374,7 @@ fn certificates_withdrawn_early() {
     let earned = calculate_closed(&[("2025-01-01", "10000")], "2025-07-01", &terms);
     assert_eq!(lines(&earned), ["2025-07-01 interest 223.15", "2025-07-01 penalty 110.96"]);
     // support.australianmilitarybank.com.au: 50,000 at 5 % less 2 points, withdrawn after 8 of 12 months.
-    let cut = EarlyWithdrawalTerms { less: rate("2"), ..early(EarlyWay::RateCut) };
+    let cut = EarlyWithdrawalTerms { less: parse_rate("2"), ..early(EarlyWay::RateCut) };
     let terms = DepositTerms {
         term: Some(Term::Months(12)),
         early: Some(cut),
@@ -386,8 +386,11 @@ fn certificates_withdrawn_early() {
         "1000.00"
     );
     // alumniagri.in: a two-year deposit at 8 %, closed after one year, which pays 7 % less one point.
-    let cut =
-        EarlyWithdrawalTerms { annual_rate: Some(rate("7")), less: rate("1"), ..early(EarlyWay::RateCut) };
+    let cut = EarlyWithdrawalTerms {
+        annual_rate: Some(parse_rate("7")),
+        less: parse_rate("1"),
+        ..early(EarlyWay::RateCut)
+    };
     let terms = DepositTerms { term: Some(Term::Months(24)), early: Some(cut), ..simple("8") };
     assert_eq!(
         money(calculate_closed(&[("2025-01-01", "10000")], "2026-01-01", &terms).total_interest),
@@ -415,8 +418,8 @@ fn fixed_deposit_closed_early_at_the_held_rate_less_one_point() {
     // 6 % less 1.
     let early = EarlyWithdrawalTerms {
         way: EarlyWay::RateCut,
-        annual_rate: Some(rate("6")),
-        less: rate("1"),
+        annual_rate: Some(parse_rate("6")),
+        less: parse_rate("1"),
         days: 0,
         part: None,
     };

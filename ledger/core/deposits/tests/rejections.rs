@@ -58,7 +58,7 @@ fn invalid_term_deposit_terms_are_rejected() {
     use DepositStatus::*;
     assert_eq!(rejection(|deposit| deposit.terms.term = Some(Term::Months(0))), TermMustNotBeZero);
     assert_eq!(rejection(|deposit| deposit.terms.term = Some(Term::Months(u16::MAX))), TermMustNotBeZero);
-    let after = AfterMaturity { annual_rate: rate("1"), on: MaturedOn::Deposit };
+    let after = AfterMaturity { annual_rate: parse_rate("1"), on: MaturedOn::Deposit };
     assert_eq!(rejection(|deposit| deposit.terms.after_maturity = Some(after)), TermMissing);
     let early = EarlyWithdrawalTerms {
         way: EarlyWay::OtherRate,
@@ -69,7 +69,7 @@ fn invalid_term_deposit_terms_are_rejected() {
     };
     assert_eq!(rejection(|deposit| deposit.terms.early = Some(early)), EarlyRateMissing);
     let part =
-        EarlyWithdrawalTerms { annual_rate: Some(rate("1")), part: Some(Money::new(100_001)), ..early };
+        EarlyWithdrawalTerms { annual_rate: Some(parse_rate("1")), part: Some(Money::new(100_001)), ..early };
     assert_eq!(rejection(|deposit| deposit.terms.early = Some(part)), PartTooLarge);
 }
 

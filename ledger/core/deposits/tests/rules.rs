@@ -24,7 +24,7 @@ fn certificate_of_deposit_terms(months: u16, annual_rate: &str) -> DepositTerms 
 #[test]
 fn partial_early_withdrawal_leaves_the_rest_unchanged() {
     let withdrawal = EarlyWithdrawalTerms {
-        annual_rate: Some(rate("0.36")),
+        annual_rate: Some(parse_rate("0.36")),
         part: Some(Money::new(400_000)),
         ..early_withdrawal(EarlyWay::OtherRate)
     };
@@ -45,7 +45,7 @@ fn partial_early_withdrawal_leaves_the_rest_unchanged() {
 #[test]
 fn early_withdrawal_claws_back_paid_interest() {
     let other =
-        EarlyWithdrawalTerms { annual_rate: Some(rate("1")), ..early_withdrawal(EarlyWay::OtherRate) };
+        EarlyWithdrawalTerms { annual_rate: Some(parse_rate("1")), ..early_withdrawal(EarlyWay::OtherRate) };
     let terms = DepositTerms {
         early: Some(other),
         posting: every(PostingEvery::Year),
@@ -62,7 +62,7 @@ fn early_withdrawal_claws_back_paid_interest() {
 
 #[test]
 fn balance_earns_after_maturity() {
-    let after = |on| Some(AfterMaturity { annual_rate: rate("0.36"), on });
+    let after = |on| Some(AfterMaturity { annual_rate: parse_rate("0.36"), on });
     let terms =
         DepositTerms { after_maturity: after(MaturedOn::Deposit), ..certificate_of_deposit_terms(12, "3") };
     let postings = |terms: &DepositTerms| lines(&calculate(&[("2025-01-15", "10000")], "2026-03-20", terms));
@@ -146,7 +146,7 @@ fn reversal_restores_withdrawn_interest() {
 /// withdrawn that day. The empty account incurs no interest, and later deposits earn in full.
 #[test]
 fn withdrawing_interest_on_its_booking_day_causes_no_overdraft() {
-    let overdraft = Overdraft { annual_rate: rate("12"), free: Money::ZERO };
+    let overdraft = Overdraft { annual_rate: parse_rate("12"), free: Money::ZERO };
     for overdraft in [Some(overdraft), None] {
         let terms = DepositTerms {
             posting: Posting { booked: Some(Booked::NextDay), ..every(PostingEvery::Month) },
@@ -184,7 +184,7 @@ fn minimum_balance_and_whole_unit_rules_limit_interest() {
 
 #[test]
 fn overdraft_has_an_interest_free_buffer_and_its_own_posting() {
-    let overdraft = Overdraft { annual_rate: rate("18.25"), free: Money::new(25_000) };
+    let overdraft = Overdraft { annual_rate: parse_rate("18.25"), free: Money::new(25_000) };
     let terms = DepositTerms { overdraft: Some(overdraft), ..simple("3.65") };
     let movements = [("2026-01-01", "1000"), ("2026-01-11", "-1500"), ("2026-01-21", "450")];
     assert_eq!(

@@ -38,7 +38,7 @@ named! {
 /// The interval between due dates: `every` units. `{Month, 3}` is a quarter and `{Week, 2}` a fortnight.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Period {
-    /// The unit.
+    /// The unit of time in which the interval is counted, such as weeks or months.
     pub unit: PeriodUnit,
     /// Number of units, at least one.
     pub every: u16,

@@ -93,7 +93,7 @@ impl<W: Write> Write for EncryptedWriter<W> {
 
 /// A random-access reader for a file, encrypted or not.
 #[derive(Debug)]
-pub struct FileContent {
+pub struct FileContentReader {
     file: File,
     size: u64,
     sealed: Option<EncryptedChunks>,
@@ -118,7 +118,7 @@ pub fn is_encrypted(file: &File) -> io::Result<bool> {
     Ok(file.read_at(&mut magic, 0)? == magic.len() && magic == *MAGIC)
 }
 
-impl FileContent {
+impl FileContentReader {
     /// Opens a file. `keys` is called only if the file is encrypted.
     ///
     /// # Errors
@@ -213,10 +213,10 @@ impl Read for FileRangeReader<'_> {
     }
 }
 
-/// A sequential reader that borrows the file. See [`FileContent::reader_at`].
+/// A sequential reader that borrows the file. See [`FileContentReader::reader_at`].
 #[derive(Debug)]
 pub struct DecryptingReader<'a> {
-    content: &'a FileContent,
+    content: &'a FileContentReader,
     offset: u64,
 }
 
@@ -231,12 +231,12 @@ impl Read for DecryptingReader<'_> {
 /// A sequential reader that owns the file.
 #[derive(Debug)]
 pub struct OwnedDecryptingReader {
-    content: FileContent,
+    content: FileContentReader,
     offset: u64,
 }
 
-impl From<FileContent> for OwnedDecryptingReader {
-    fn from(content: FileContent) -> Self {
+impl From<FileContentReader> for OwnedDecryptingReader {
+    fn from(content: FileContentReader) -> Self {
         Self { content, offset: 0 }
     }
 }
@@ -259,8 +259,8 @@ mod tests {
         Arc::new(Keys::read(text).unwrap())
     }
 
-    fn open(path: &Path, keys: &Arc<Keys>) -> io::Result<FileContent> {
-        FileContent::open(path, || Ok(Some(keys.clone())))
+    fn open(path: &Path, keys: &Arc<Keys>) -> io::Result<FileContentReader> {
+        FileContentReader::open(path, || Ok(Some(keys.clone())))
     }
 
     #[test]
@@ -290,7 +290,7 @@ mod tests {
 
             assert!(open(&path, &test_keys(&new)).unwrap_err().to_string().contains("not given"));
             assert!(
-                FileContent::open(&path, || Ok(None))
+                FileContentReader::open(&path, || Ok(None))
                     .unwrap_err()
                     .to_string()
                     .contains("no key is specified")
@@ -308,7 +308,8 @@ mod tests {
             assert!(open(&path, &rotated_keys).is_err());
         }
         std::fs::write(&path, b"plain").unwrap();
-        let content = FileContent::open(&path, || unreachable!("a plaintext file needs no keys")).unwrap();
+        let content =
+            FileContentReader::open(&path, || unreachable!("a plaintext file needs no keys")).unwrap();
         let mut read = String::new();
         content.reader_at(2).read_to_string(&mut read).unwrap();
         assert_eq!((content.size(), read.as_str()), (5, "ain"));

@@ -7,6 +7,6 @@ pub mod chunked;
 mod error;
 pub mod keys;
 
-pub use chunked::{EncryptedWriter, FileContent};
+pub use chunked::{EncryptedWriter, FileContentReader};
 pub use error::{CipherError, LoadKeysError, ParseKeysError};
 pub use keys::Keys;

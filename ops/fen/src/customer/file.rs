@@ -183,7 +183,8 @@ pub(super) fn import_customers(options: &ImportCustomersArguments, json: bool) -
                 .map_err(|error| Failure::unreachable(format!("{}: {error}", options.file.display())))?,
         )
     };
-    let mut rows = CustomerImport::open(reader, options.encoding).map_err(|reason| invalid_input(&reason))?;
+    let mut rows =
+        CustomerImport::from_reader(reader, options.encoding).map_err(|reason| invalid_input(&reason))?;
     let (mut imported, mut rejected, mut batch, mut lagging_nodes) =
         (0_u64, Vec::<(u64, String)>::new(), Vec::new(), Vec::new());
     let (mut is_finished, mut rejected_count, mut last_rejected) = (false, 0_usize, None::<(u64, String)>);

@@ -209,7 +209,10 @@ impl BankSimulation<'_> {
         };
         self.open_accounts(&customers.iter().map(open).collect::<Vec<_>>())?;
         self.customers.upsert_customers(
-            customers.iter().map(|customer| (customer.customer_number(), customer.details())).collect(),
+            customers
+                .iter()
+                .map(|customer| (customer.customer_number(), customer.generate_customer_details()))
+                .collect(),
         )?;
         Ok(())
     }

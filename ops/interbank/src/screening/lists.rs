@@ -65,7 +65,7 @@ fn manifest_file_name(hash: u128) -> String {
     format!("{hash:032x}.json")
 }
 
-fn manifest_log(bank: &ScreenedBank) -> RecordLog {
+fn sanctions_list_history_log(bank: &ScreenedBank) -> RecordLog {
     RecordLog::new(hash_fields(&[b"screening", &bank.registry[0].get().to_be_bytes()]), 0)
 }
 
@@ -96,7 +96,7 @@ impl SanctionsListRegistry {
 
     /// Reads and indexes the lists in force.
     pub(super) fn load(&self, bank: &ScreenedBank) -> Result<LoadedSanctionsLists, ApiError> {
-        let records = manifest_log(bank).read(&*bank.ledger)?;
+        let records = sanctions_list_history_log(bank).read(&*bank.ledger)?;
         let manifest =
             records.last().map(|record| self.read_manifest(record)).transpose()?.unwrap_or_default();
         let read = |RegisteredSanctionsList { hash, .. }: &RegisteredSanctionsList| {
@@ -118,7 +118,7 @@ impl SanctionsListRegistry {
             entry["transfer"] = record.id.to_string().into();
             entry
         };
-        Ok(manifest_log(bank).read(&*bank.ledger)?.iter().map(describe).collect())
+        Ok(sanctions_list_history_log(bank).read(&*bank.ledger)?.iter().map(describe).collect())
     }
 
     /// Adds or replaces the list `name`, or removes it if there is no file. If the last manifest is lost, the new one
@@ -128,7 +128,7 @@ impl SanctionsListRegistry {
         bank: &ScreenedBank,
         change: &SanctionsListChange<'_>,
     ) -> Result<(), ApiError> {
-        let mut log = manifest_log(bank);
+        let mut log = sanctions_list_history_log(bank);
         let mut manifest = match log.read(&*bank.ledger)?.last().map(|record| self.read_manifest(record)) {
             Some(Ok(manifest)) => manifest,
             Some(Err(error)) if !change.may_reset_manifest => {

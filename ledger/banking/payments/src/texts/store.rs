@@ -9,7 +9,7 @@ use crate::encrypted;
 use crate::ids::FileIds;
 use crate::item::Party;
 use crate::run::is_collection_attempt;
-use fen_encryption::FileContent;
+use fen_encryption::FileContentReader;
 use fen_terms::Day;
 use std::io::{self, Read};
 use std::path::Path;
@@ -17,7 +17,7 @@ use std::path::Path;
 /// A random-access byte source: a local file, or data on the nodes of a cluster.
 #[derive(Debug)]
 pub(super) enum ByteSource {
-    File(FileContent),
+    File(FileContentReader),
     Nodes(RemoteRemittanceRange),
 }
 

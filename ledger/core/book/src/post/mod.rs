@@ -20,7 +20,7 @@ use crate::transfer::{Transfer, TransferFlags};
 impl Book {
     /// Opens the planned account.
     pub(crate) fn open(&mut self, plan: &AccountPlan) {
-        let slot = self.accounts.open(plan.account);
+        let slot = self.accounts.open_account(plan.account);
         if !self.purposes.customers.is_empty()
             && self.purposes.customers.register_account(plan.account.id, slot)
         {

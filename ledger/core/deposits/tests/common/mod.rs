@@ -11,17 +11,17 @@ pub fn day(text: &str) -> Day {
     Day::parse(text).unwrap()
 }
 
-pub fn rate(text: &str) -> AnnualRate {
+pub fn parse_rate(text: &str) -> AnnualRate {
     AnnualRate::parse(text).unwrap()
 }
 
 /// Returns terms with actual/365, posted at the end and rounded half up to the cent.
 pub fn simple(annual_rate: &str) -> DepositTerms {
-    DepositTerms::simple(rate(annual_rate))
+    DepositTerms::simple(parse_rate(annual_rate))
 }
 
 pub fn tier(above: &str, annual_rate: &str) -> Tier {
-    Tier { above: Money::parse(above, 2).unwrap(), annual_rate: rate(annual_rate) }
+    Tier { above: Money::parse(above, 2).unwrap(), annual_rate: parse_rate(annual_rate) }
 }
 
 pub fn change(on: &str, annual_rate: &str) -> RateChange {

@@ -169,7 +169,7 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         {
             encode_columns(&[block_ends, first_fingerprints], &mut self.buffer);
         }
-        self.metadata.spans.encode_spans_by_class(&mut self.buffer);
+        self.metadata.spans.encode_id_ranges_by_bit_length(&mut self.buffer);
         self.metadata.ranges.encode(&mut self.buffer);
         seal(FileSection::Directory, first, 0, &mut self.buffer);
         let length = u64::from(usize_to_u32(self.buffer.len()));
@@ -466,7 +466,8 @@ fn parse_directory(
         block_ends.extend((0..rows).map(|row| columns.get(bytes, 0, row)));
         first_fingerprints.extend((0..rows).map(|row| columns.get(bytes, 1, row)));
     }
-    let spans = if cursor.is_at_end() { overall } else { IdSpansByRole::decode_spans_by_class(cursor)? };
+    let spans =
+        if cursor.is_at_end() { overall } else { IdSpansByRole::decode_id_ranges_by_bit_length(cursor)? };
     let ranges = IdRanges::decode(cursor, &(first..=last))?;
     Ok((RunMetadata { segments: first..=last, entries, spans, ranges }, block_ends, first_fingerprints))
 }

@@ -133,14 +133,16 @@ impl IdSpansByRole {
         Ok(all)
     }
 
-    pub(crate) fn encode_spans_by_class(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode_id_ranges_by_bit_length(&self, out: &mut Vec<u8>) {
         for spans in &self.0 {
             out.push(u8::try_from(spans.bounds().count()).unwrap_or(u8::MAX));
             spans.bounds().for_each(|id| put_varint(id.get(), out));
         }
     }
 
-    pub(crate) fn decode_spans_by_class(cursor: &mut ByteCursor<'_>) -> Result<Self, MalformedError> {
+    pub(crate) fn decode_id_ranges_by_bit_length(
+        cursor: &mut ByteCursor<'_>,
+    ) -> Result<Self, MalformedError> {
         let mut all = Self::default();
         for spans in &mut all.0 {
             for _ in 0..cursor.read_byte()? {

@@ -101,7 +101,7 @@ impl SampleCustomer {
         AccountId::new(u128::from(self.customer_number()) << 64 | 1)
     }
 
-    pub(super) fn details(self) -> CustomerDetails {
+    pub(super) fn generate_customer_details(self) -> CustomerDetails {
         let index = self.0 as usize;
         let (family, given) =
             (FAMILY_NAMES[index % FAMILY_NAMES.len()], GIVEN_NAMES[index % GIVEN_NAMES.len()]);
