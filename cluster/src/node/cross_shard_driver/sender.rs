@@ -89,7 +89,7 @@ impl StepSender {
         responses.accepted.reserve(transfers.len());
         // Aborted payments are out of order, and the ids then do not match.
         for (open, decision) in transfers.iter().zip(self.deliver_incoming_legs(target, transfers).await?) {
-            match ranges::timestamp_if_accepted(open, &decision) {
+            match open.timestamp_if_accepted(&decision) {
                 Some(timestamp) => responses.accepted.push((timestamp, decision)),
                 None => responses.decisions.push(decision),
             }

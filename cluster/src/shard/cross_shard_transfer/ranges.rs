@@ -1,15 +1,13 @@
 //! One decision for a range of payments.
 //!
 //! The payments of a batch are reserved at consecutive timestamps, and their targets usually accept all of them in
-//! full. The source then logs one [`AcceptedRange`] instead of a [`LegDecision`] for each.
+//! full. The source then logs one [`AcceptedRange`] instead of a [decision](super::steps::LegDecision) for each.
 //!
 //! **Invariant.** A range is only a shorter encoding of those decisions. Every timestamp in it names one payment
 //! that its target has accepted, so it never covers a payment implicitly, and repeating it has no effect.
 //! Timestamps identify payments only in the source's own log, so a range is never sent to another node's proposer.
 
-use super::steps::LegDecision;
-use super::table::CrossShardTransfer;
-use fen_book::{CreateTransferStatus as Status, Timestamp};
+use fen_book::Timestamp;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The response to a command with ranges. It is not empty, because that is the response to a skipped command.
@@ -32,13 +30,6 @@ impl AcceptedRange {
     pub fn end(&self) -> Timestamp {
         Timestamp::new(self.first.get().saturating_add(self.count))
     }
-}
-
-/// Returns the timestamp by which a range can name this decision, or `None` if it needs its own record.
-#[inline]
-pub(crate) fn timestamp_if_accepted(open: &CrossShardTransfer, decision: &LegDecision) -> Option<Timestamp> {
-    let in_full = LegDecision::new(open.transfer.id, Status::Created, open.transfer.amount);
-    (open.has_one_record() && *decision == in_full).then_some(open.transfer.timestamp)
 }
 
 /// Returns the fewest ranges that contain exactly these timestamps.

@@ -10,10 +10,11 @@ pub use view::OpenTransfers;
 
 use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::requesters::RequesterNames;
+use crate::shard::cross_shard_transfer::steps::LegDecision;
 use crate::shard::error::CheckpointTableError;
 use fen_book::clearing::SHARD_NUMBER_MAX;
 use fen_book::slots::{SlotIndex, hash_of};
-use fen_book::{Amount, Book, Timestamp, Transfer, TransferFlags, TransferId};
+use fen_book::{Amount, Book, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId};
 use fen_store::checkpoint::PAGE_BYTES;
 use payments::{PaymentRow, PaymentRows};
 use std::collections::{BTreeSet, VecDeque};
@@ -134,6 +135,13 @@ impl CrossShardTransfer {
     #[inline]
     pub fn initiator_index(&self) -> u32 {
         u32::try_from(self.posted.get()).unwrap_or_default()
+    }
+
+    /// Returns the timestamp by which a range can name this decision, or `None` if it needs its own record.
+    #[inline]
+    pub(crate) fn timestamp_if_accepted(&self, decision: &LegDecision) -> Option<Timestamp> {
+        let in_full = LegDecision::new(self.transfer.id, CreateTransferStatus::Created, self.transfer.amount);
+        (self.has_one_record() && *decision == in_full).then_some(self.transfer.timestamp)
     }
 
     /// Returns whether the transfer only reserves funds on both sides.

@@ -27,7 +27,7 @@ pub const DECODERS: &[FuzzTarget] = &[
     FuzzTarget { name: "schedule", decode: decode_loan_terms, seeds: seeds::loan_terms_seeds },
     FuzzTarget { name: "settings", decode: decode_toml_settings, seeds: seeds::toml_settings_seeds },
     FuzzTarget { name: "command", decode: decode_log_command, seeds: seeds::log_command_seeds },
-    FuzzTarget { name: "entry_batch", decode: entry_batch, seeds: seeds::entry_batch },
+    FuzzTarget { name: "entry_batch", decode: decode_entry_batch, seeds: seeds::entry_batch },
     FuzzTarget { name: "ask", decode: decode_peer_query, seeds: seeds::peer_request_seeds },
     FuzzTarget { name: "peer", decode: fen_raft::decode_as_every_message, seeds: seeds::log_command_seeds },
     FuzzTarget { name: "frame", decode: decode_frames, seeds: seeds::frame_seeds },
@@ -74,7 +74,7 @@ fn decode_log_command(bytes: &[u8]) {
     }
 }
 
-fn entry_batch(bytes: &[u8]) {
+fn decode_entry_batch(bytes: &[u8]) {
     drop(entry_batch::unpack_entry_batch(Bytes::copy_from_slice(bytes)));
     drop(entry_batch::split_responses(Bytes::copy_from_slice(bytes)));
     drop(steps::decode_step_results(bytes));

@@ -1,7 +1,7 @@
 //! Tests that a decision for a range has the same effect as the decisions that it stands for.
 
 use super::*;
-use crate::shard::cross_shard_transfer::ranges::{merge_into_ranges, timestamp_if_accepted};
+use crate::shard::cross_shard_transfer::ranges::merge_into_ranges;
 use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
 
 /// A payment from shard 1: the target shard, the payee's number, the amount, and whether it only reserves.
@@ -54,7 +54,7 @@ proptest! {
             let selected = decided.iter().enumerate().filter(|(index, _)| selection >> index & 1 == 1);
             let (mut timestamps, mut accepted, mut others) = (Vec::new(), Vec::new(), Vec::new());
             for (_, (open, decision)) in selected {
-                let timestamp = timestamp_if_accepted(open, decision);
+                let timestamp = open.timestamp_if_accepted(decision);
                 timestamps.extend(timestamp);
                 if timestamp.is_some() { &mut accepted } else { &mut others }.push(*decision);
             }
