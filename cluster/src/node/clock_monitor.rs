@@ -2,8 +2,8 @@
 //! clock is skewed (`clocks.rs`). The same probes detect unresponsive peers.
 //!
 //! A node probes the nodes that share a shard with it and the directory's voters in every round, and the others in
-//! rotation, so its cost does not grow with the cluster. Only the directory's voters, which may have to run the
-//! balancer, probe all nodes.
+//! rotation, so its cost does not grow with the cluster. The directory's voters, which may have to run the
+//! balancer, rotate faster, so that they always have a usable sample of every node.
 
 use super::clocks::{CLOCK_SKEW_MAX_NS, ClockSample, PeerClockMonitor, to_nanoseconds};
 use super::router::ShardRouter;
@@ -20,26 +20,39 @@ const CLOCK_COMPARE_INTERVAL: Duration = Duration::from_secs(1);
 const PEER_CLOCK_TIMEOUT: Duration = Duration::from_millis(400);
 /// The number of peers that are probed in rotation in each round.
 const ROTATING_PEERS_PER_ROUND: usize = 2;
+/// The directory's voters probe at least this many in each round, and every peer within [`VOTER_ROTATION_ROUNDS`].
+const VOTER_ROTATING_PEERS_MIN: usize = 8;
+const VOTER_ROTATION_ROUNDS: usize = 3;
 
 /// Returns the peers to probe in a round: those that `is_watched` selects, and the next few of the others.
-fn peers_to_probe_in_round(peers: &[u64], round: usize, is_watched: impl Fn(u64) -> bool) -> BTreeSet<u64> {
+fn peers_to_probe_in_round(
+    peers: &[u64],
+    round: usize,
+    is_directory_voter: bool,
+    is_watched: impl Fn(u64) -> bool,
+) -> BTreeSet<u64> {
     let (watched, others): (Vec<u64>, Vec<u64>) = peers.iter().partition(|peer| is_watched(**peer));
-    let first = round.wrapping_mul(ROTATING_PEERS_PER_ROUND).checked_rem(others.len()).unwrap_or(0);
-    watched.iter().chain(others.iter().cycle().skip(first).take(ROTATING_PEERS_PER_ROUND)).copied().collect()
+    let count = if is_directory_voter {
+        others.len().div_ceil(VOTER_ROTATION_ROUNDS).max(VOTER_ROTATING_PEERS_MIN)
+    } else {
+        ROTATING_PEERS_PER_ROUND
+    };
+    let first = round.wrapping_mul(count).checked_rem(others.len()).unwrap_or(0);
+    watched.iter().chain(others.iter().cycle().skip(first).take(count)).copied().collect()
 }
 
 /// Compares this node's clock with those of this round's peers.
 async fn compare_peer_clocks(clocks: &PeerClockMonitor, router: &ShardRouter, round: usize) {
     let (directory, local) = (router.directory(), router.node());
     let mut watched = router.directory_group().map(|group| group.status().voters).unwrap_or_default();
-    let watches_all = watched.is_empty() || watched.contains(&local);
+    let is_directory_voter = watched.is_empty() || watched.contains(&local);
     for proposer in router.proposers() {
         let status = proposer.group().status();
         watched.extend(status.voters.into_iter().chain(status.learners));
     }
     let peers: Vec<u64> = directory.nodes.keys().copied().filter(|id| *id != local.0).collect();
-    let selected = peers_to_probe_in_round(&peers, round, |peer| {
-        watches_all || watched.contains(&NodeId(peer)) || clocks.has_missed_probe(peer)
+    let selected = peers_to_probe_in_round(&peers, round, is_directory_voter, |peer| {
+        watched.contains(&NodeId(peer)) || clocks.has_missed_probe(peer)
     });
     let peers = directory.nodes.iter().filter(|(id, _)| selected.contains(id));
     let request = peers.map(|(id, entry)| async {
@@ -135,12 +148,22 @@ mod tests {
             let peers: Vec<u64> = (1..=nodes).collect();
             let mut reached = BTreeSet::new();
             for round in 7..7 + peers.len().div_ceil(ROTATING_PEERS_PER_ROUND) {
-                let selected = peers_to_probe_in_round(&peers, round, |peer| peer <= 3);
+                let selected = peers_to_probe_in_round(&peers, round, false, |peer| peer <= 3);
                 assert!(selected.len() <= 3 + ROTATING_PEERS_PER_ROUND);
                 assert!(peers.iter().take(3).all(|peer| selected.contains(peer)));
                 reached.extend(selected);
             }
             assert!(reached.iter().eq(&peers));
+        }
+    }
+
+    #[test]
+    fn directory_voters_reach_every_peer_in_three_rounds() {
+        for nodes in [0, 3, 11, 12, 24, 100] {
+            let peers: Vec<u64> = (1..=nodes).collect();
+            let rounds =
+                (7..10).flat_map(|round| peers_to_probe_in_round(&peers, round, true, |peer| peer <= 3));
+            assert!(rounds.collect::<BTreeSet<u64>>().iter().eq(&peers));
         }
     }
 }

@@ -15,6 +15,8 @@ pub(crate) struct ReconcilerPlan {
     pub(crate) compared: Option<Arc<Directory>>,
     pub(crate) steps: Vec<String>,
     pub(crate) balancer: BalancerView,
+    /// Whether a status request has read this plan, which brings the next round forward.
+    pub(crate) was_read: bool,
 }
 
 /// The cluster state that the balancer observed in its last round.
@@ -27,7 +29,8 @@ pub(crate) struct BalancerView {
 
 impl ReconcilerPlan {
     /// Returns the steps for `directory`, which may be newer than the one that was compared.
-    pub(crate) fn pending_reconciler_steps(&self, directory: &Arc<Directory>) -> Vec<String> {
+    pub(crate) fn pending_reconciler_steps(&mut self, directory: &Arc<Directory>) -> Vec<String> {
+        self.was_read = true;
         if self.compared.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory)) {
             return self.steps.clone();
         }
@@ -35,7 +38,8 @@ impl ReconcilerPlan {
     }
 
     /// Returns the balancer's view, or `None` if it is older than `directory`.
-    pub(crate) fn current_balancer_view(&self, directory: &Arc<Directory>) -> Option<BalancerView> {
+    pub(crate) fn current_balancer_view(&mut self, directory: &Arc<Directory>) -> Option<BalancerView> {
+        self.was_read = true;
         let is_current = self.compared.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory));
         is_current.then(|| self.balancer.clone())
     }

@@ -32,12 +32,17 @@ use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// The interval between rounds while work is pending. A directory change starts a round immediately.
 const RECONCILE_BUSY_INTERVAL: Duration = Duration::from_millis(100);
-/// The interval between rounds while no work is pending.
-const RECONCILE_IDLE_INTERVAL: Duration = Duration::from_secs(1);
+/// The shortest interval between rounds while no work is pending.
+const RECONCILE_IDLE_INTERVAL_MIN: Duration = Duration::from_secs(1);
+/// A round queries every shard, so the idle interval grows by this much for each. The cost per second is then
+/// independent of the cluster's size, up to the longest interval.
+const RECONCILE_IDLE_INTERVAL_PER_SHARD: Duration = Duration::from_millis(250);
+const RECONCILE_IDLE_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// How long a shard's day-end may stall before the reconciler resumes it.
 const DAY_END_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout for one step of a group.
@@ -51,7 +56,7 @@ pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, c
     loop {
         let directory = changes.borrow_and_update().clone();
         let is_leader = router.directory_group().is_some_and(|group| group.status().is_leader);
-        let (steps, balancer) = if is_leader && directory.is_initialised() {
+        let outcome = if is_leader && directory.is_initialised() {
             timers.update_for_round(&router, &directory);
             let (stalls, timers, leaders) = (&mut stalls, &mut timers, BTreeMap::new());
             ReconcilerRound {
@@ -61,21 +66,62 @@ pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, c
                 timers,
                 leaders,
                 steps: Vec::new(),
+                running_day_ends: 0,
             }
             .run()
             .await
         } else {
             timers = BalancerTimers::new(config.clone());
-            (Vec::new(), BalancerView::default())
+            RoundOutcome::default()
         };
-        let pause = if steps.is_empty() { RECONCILE_IDLE_INTERVAL } else { RECONCILE_BUSY_INTERVAL };
+        let RoundOutcome { steps, balancer, is_busy } = outcome;
         *plan.lock().unwrap_or_else(PoisonError::into_inner) =
-            ReconcilerPlan { compared: is_leader.then_some(directory), steps, balancer };
-        let changed = tokio::time::timeout(pause, changes.changed()).await;
-        if changed.is_ok_and(|result| result.is_err()) {
+            ReconcilerPlan { compared: is_leader.then_some(directory), steps, balancer, was_read: false };
+        let is_running = if is_busy {
+            wait_for_change(&mut changes, RECONCILE_BUSY_INTERVAL).await.is_some()
+        } else {
+            wait_while_idle(&router, &plan, &mut changes).await.is_some()
+        };
+        if !is_running {
             return;
         }
     }
+}
+
+/// Returns whether the cluster directory changes within `timeout`, or `None` if the node stops.
+async fn wait_for_change(changes: &mut watch::Receiver<Arc<Directory>>, timeout: Duration) -> Option<bool> {
+    match tokio::time::timeout(timeout, changes.changed()).await {
+        Ok(changed) => changed.ok().map(|()| true),
+        Err(_elapsed) => Some(false),
+    }
+}
+
+/// Waits until the next round is due. The idle interval is the shortest one while an operator is reading the plan or
+/// a node is unresponsive, and on a node that is not the leader. Returns `None` if the node stops.
+async fn wait_while_idle(
+    router: &ShardRouter,
+    plan: &Mutex<ReconcilerPlan>,
+    changes: &mut watch::Receiver<Arc<Directory>>,
+) -> Option<()> {
+    let directory = router.directory();
+    let due_at = Instant::now() + idle_interval(directory.shards.len());
+    while !wait_for_change(changes, RECONCILE_IDLE_INTERVAL_MIN).await? {
+        let needs_refresh = {
+            let plan = plan.lock().unwrap_or_else(PoisonError::into_inner);
+            plan.was_read || plan.compared.is_none()
+        };
+        let has_unresponsive_node = directory.nodes.keys().any(|node| router.clocks().is_unresponsive(*node));
+        if needs_refresh || has_unresponsive_node || Instant::now() >= due_at {
+            break;
+        }
+    }
+    Some(())
+}
+
+fn idle_interval(shards: usize) -> Duration {
+    let interval =
+        RECONCILE_IDLE_INTERVAL_PER_SHARD.saturating_mul(u32::try_from(shards).unwrap_or(u32::MAX));
+    interval.clamp(RECONCILE_IDLE_INTERVAL_MIN, RECONCILE_IDLE_INTERVAL_MAX)
 }
 
 /// Each shard's business date and the time since which it is unchanged, while a day is being closed. The
@@ -91,10 +137,20 @@ struct ReconcilerRound<'a> {
     leaders: BTreeMap<u32, u64>,
     /// The pending steps found in this round.
     steps: Vec<String>,
+    /// How many of those steps are day-ends that their caller is still driving.
+    running_day_ends: usize,
+}
+
+#[derive(Default)]
+struct RoundOutcome {
+    steps: Vec<String>,
+    balancer: BalancerView,
+    /// Whether any step is the reconciler's own work.
+    is_busy: bool,
 }
 
 impl ReconcilerRound<'_> {
-    async fn run(mut self) -> (Vec<String>, BalancerView) {
+    async fn run(mut self) -> RoundOutcome {
         let voters = self.directory.directory_voters.clone();
         // Every node has the directory; those that are not voters replicate it as learners.
         let is_learner = |node: &&u64| !voters.contains(*node) && !self.directory.leaving.contains(*node);
@@ -132,7 +188,7 @@ impl ReconcilerRound<'_> {
         } else {
             BalancerView::default()
         };
-        (self.steps, balancer)
+        RoundOutcome { is_busy: self.steps.len() > self.running_day_ends, steps: self.steps, balancer }
     }
 
     /// Records each node's data directory id, so that no node can return with a different directory.
@@ -359,6 +415,7 @@ impl ReconcilerRound<'_> {
                 self.stalls.insert(shard.group, (date, now));
             }
             self.steps.push(format!("shard {}: day-end is in progress", shard.group));
+            self.running_day_ends += 1;
             return;
         }
         let through = BusinessDate::new(through);
