@@ -26,6 +26,7 @@ mod cross_shard_transfers;
 mod customer_closing;
 mod customers;
 mod daily_limits;
+mod day_end_status;
 mod diagnostics;
 mod effects;
 mod event_outcomes;
@@ -88,6 +89,7 @@ pub(crate) const OVERLOAD_RETRY_DELAY_MS: u64 = 20;
 pub struct Gateway {
     context: Arc<NodeContext>,
     locations: location_cache::LocationCache,
+    day_end_cache: day_end_status::DayEndStatusCache,
     merger: submit::TransferMerger,
 }
 
@@ -183,6 +185,7 @@ impl Gateway {
         Self {
             context,
             locations: location_cache::LocationCache::default(),
+            day_end_cache: day_end_status::DayEndStatusCache::default(),
             merger: submit::TransferMerger::default(),
         }
     }

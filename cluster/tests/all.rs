@@ -6,6 +6,7 @@
 mod access;
 mod archive;
 mod backup;
+mod business_date;
 mod cluster;
 mod console;
 mod cross_shard;

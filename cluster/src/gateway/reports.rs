@@ -15,7 +15,7 @@ use fen_json::agreement_reply::AgreementsResponse;
 use fen_json::reply::RawJson;
 use fen_json::report::{Report, ReportSubject};
 use fen_json::responses::MinorUnits;
-use fen_ledger::reports::{DayEndStatus, Portfolio, TrialBalance};
+use fen_ledger::reports::{Portfolio, TrialBalance};
 use fen_ledger::statement::LINES_MAX;
 use fen_raft::GroupId;
 use futures_util::future::join_all;
@@ -68,7 +68,7 @@ fn redact_customer_limits(scope: &ReadingScope, json: &mut String) {
     }
 }
 
-fn decode_shard_response<M: Message + Default>(response: Bytes) -> Result<M, ServeError> {
+pub(super) fn decode_shard_response<M: Message + Default>(response: Bytes) -> Result<M, ServeError> {
     peer_request::decode_message(response)
 }
 
@@ -283,30 +283,4 @@ impl Gateway {
         }
         total.ok_or_else(malformed_response)
     }
-
-    /// Returns the day-end status across all shards.
-    pub(crate) async fn day_end_status(&self, call: &CallContext) -> Result<DayEndStatus, ServeError> {
-        merge_day_ends(self.query_all_shards(&ShardQuery::DayEndStatus, call).await?)
-    }
-
-    /// Returns the day-end status of the shards that are not down. Clients read the business date from it before
-    /// they show a statement or disburse a loan.
-    pub(super) async fn day_end_status_of_live_shards(
-        &self,
-        call: &CallContext,
-    ) -> Result<DayEndStatus, ServeError> {
-        merge_day_ends(self.query_reachable_shards(&ShardQuery::DayEndStatus, call).await?)
-    }
-}
-
-fn merge_day_ends(responses: Vec<(GroupId, Bytes)>) -> Result<DayEndStatus, ServeError> {
-    let mut total: Option<DayEndStatus> = None;
-    for (_group, response) in responses {
-        let part = reports::day_end(&decode_shard_response(response)?);
-        match &mut total {
-            None => total = Some(part),
-            Some(sum) => reports::merge_day_end_status(sum, &part),
-        }
-    }
-    total.ok_or_else(malformed_response)
 }

@@ -1,0 +1,100 @@
+//! The cluster's business date and last closed day, which are those of the shard that is furthest behind.
+//!
+//! Clients read the business date before most loan commands, statements and payment files, so the read must not
+//! involve every shard. A gateway caches the status when all shards report the same date. Dates only advance, so the
+//! cached status is current for as long as any one shard still reports that date.
+//!
+//! **Invariant.** The cache is valid for one version of the cluster directory, because a new or recovered shard may
+//! have an earlier date.
+
+use super::reports::decode_shard_response;
+use super::{CallContext, Gateway, malformed_response};
+use crate::directory::Directory;
+use crate::error::ServeError;
+use crate::node::router::gather::ShardResponses;
+use crate::peer_request::ShardQuery;
+use bytes::Bytes;
+use fen_api::reports;
+use fen_ledger::reports::DayEndStatus;
+use fen_raft::GroupId;
+use futures_util::FutureExt;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// A status that all shards agreed on, with the cluster directory at that time.
+type AgreedStatus = (Arc<Directory>, DayEndStatus);
+
+/// The status that all shards last agreed on. Cheap to clone.
+#[derive(Clone, Default)]
+pub(super) struct DayEndStatusCache(Arc<Mutex<Option<AgreedStatus>>>);
+
+impl DayEndStatusCache {
+    fn get(&self, directory: &Arc<Directory>) -> Option<DayEndStatus> {
+        let entry = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        entry.as_ref().filter(|(cached, _)| Arc::ptr_eq(cached, directory)).map(|(_, status)| *status)
+    }
+
+    fn insert(&self, directory: Arc<Directory>, status: DayEndStatus) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((directory, status));
+    }
+}
+
+impl Gateway {
+    /// Returns the day-end status across all shards.
+    pub(crate) async fn day_end_status(&self, call: &CallContext) -> Result<DayEndStatus, ServeError> {
+        merge_statuses(&decode_statuses(self.query_all_shards(&ShardQuery::DayEndStatus, call).await?)?)
+    }
+
+    /// Returns the day-end status of the shards that are not down.
+    pub(super) async fn day_end_status_of_live_shards(
+        &self,
+        call: &CallContext,
+    ) -> Result<DayEndStatus, ServeError> {
+        let directory = self.context.router.directory();
+        if let Some(cached) = self.day_end_cache.get(&directory)
+            && let Some(status) = self.day_end_status_of_one_shard(call).await?
+            && status.business_date == cached.business_date
+        {
+            return Ok(cached);
+        }
+        let statuses = decode_statuses(self.query_reachable_shards(&ShardQuery::DayEndStatus, call).await?)?;
+        let merged = merge_statuses(&statuses)?;
+        let current = statuses.iter().filter(|status| status.business_date == merged.business_date);
+        if directory.shards.len() > 1 && current.count() == directory.shards.len() {
+            self.day_end_cache.insert(directory, merged);
+        }
+        Ok(merged)
+    }
+
+    /// Reads the status of a shard that this node leads, or else of the first. Returns `None` if that shard is down.
+    async fn day_end_status_of_one_shard(
+        &self,
+        call: &CallContext,
+    ) -> Result<Option<DayEndStatus>, ServeError> {
+        let router = &self.context.router;
+        let led = router.proposers().into_iter().find(|proposer| proposer.group().status().is_leader);
+        let led = led.map(|proposer| proposer.group().id());
+        // The new shard of a split has a leader before it serves customers.
+        let is_serving =
+            |group: &GroupId| router.directory().shards.iter().any(|shard| shard.group == group.0);
+        let group = led.filter(is_serving).unwrap_or(GroupId(1));
+        let read = self.read_shard(group, &ShardQuery::DayEndStatus, call).boxed();
+        router.read_unless_shard_down((group, read)).await.transpose()?.map(decode_status).transpose()
+    }
+}
+
+fn decode_status(response: Bytes) -> Result<DayEndStatus, ServeError> {
+    Ok(reports::day_end(&decode_shard_response(response)?))
+}
+
+fn decode_statuses(responses: ShardResponses) -> Result<Vec<DayEndStatus>, ServeError> {
+    responses.into_iter().map(|(_group, response)| decode_status(response)).collect()
+}
+
+fn merge_statuses(statuses: &[DayEndStatus]) -> Result<DayEndStatus, ServeError> {
+    let (first, others) = statuses.split_first().ok_or_else(malformed_response)?;
+    let mut merged = *first;
+    for status in others {
+        reports::merge_day_end_status(&mut merged, status);
+    }
+    Ok(merged)
+}
