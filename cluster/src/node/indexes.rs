@@ -10,12 +10,16 @@ use std::time::Duration;
 
 /// How often to check whether the secondary indexes have new data or need a rebuild.
 const INDEX_UPDATE_INTERVAL: Duration = Duration::from_secs(2);
+/// The number of different times within that interval at which a node's shards check.
+const PHASES: u32 = 4;
 
 /// Keeps a shard's secondary indexes up to date for as long as this node serves the shard.
 pub(crate) async fn maintain_indexes(router: ShardRouter, proposer: Proposer) {
     let Some(index) = proposer.lookup() else { return };
     let shard = proposer.group().id();
     let mut last_reported: Option<BrokenIndex> = None;
+    // Shards under the same load seal together. The first pause differs by shard, so that they do not index together.
+    let mut pause = INDEX_UPDATE_INTERVAL / PHASES * (1 + shard.0 % PHASES);
     while router.is_current_proposer(&proposer) {
         let (serving, served) = (router.clone(), proposer.clone());
         if let Ok(broken) =
@@ -26,6 +30,6 @@ pub(crate) async fn maintain_indexes(router: ShardRouter, proposer: Proposer) {
             }
             last_reported = broken;
         }
-        tokio::time::sleep(INDEX_UPDATE_INTERVAL).await;
+        tokio::time::sleep(std::mem::replace(&mut pause, INDEX_UPDATE_INTERVAL)).await;
     }
 }

@@ -34,6 +34,8 @@ use tokio::time::Instant;
 
 /// The interval between scrubbing two segments.
 const SCRUB_INTERVAL: Duration = Duration::from_secs(1);
+/// The shortest time between the starts of two passes, so that a short history is not read over and over.
+const SCRUB_PASS_MIN: Duration = Duration::from_secs(20);
 /// Timeout for fetching one chunk from a peer.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for a peer's snapshot to reach the required index, and the delay between two requests.
@@ -60,7 +62,7 @@ fn other_replicas(router: &ShardRouter, group: GroupId) -> Vec<NodeId> {
 /// shard, and repairs any corruption. After an audit finds a problem, one full pass runs without pauses.
 pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) {
     let (group, executor, mut next) = (proposer.group().id(), proposer.executor().clone(), 0);
-    let mut unthrottled = 0;
+    let (mut unthrottled, mut pass_started_at) = (0, Instant::now());
     while router.is_current_proposer(&proposer) {
         let Ok(journal) = proposer.group().read_local(|machine| machine.shard().journal().clone()).await
         else {
@@ -80,6 +82,9 @@ pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) 
         }
         if next < journal.sealed_chunk_count() {
             let (number, for_thread) = (next, journal.clone());
+            if number == 0 {
+                pass_started_at = Instant::now();
+            }
             next += 1;
             let verified = executor.run_blocking(move || for_thread.verify_segment(number)).await;
             if let Ok(Err(error)) = verified {
@@ -90,7 +95,10 @@ pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) 
             unthrottled -= 1;
             continue;
         }
-        let pause = tokio::time::timeout(SCRUB_INTERVAL, proposer.repair_signal().notified());
+        let has_ended_pass = next > 0 && next >= journal.sealed_chunk_count();
+        let rest_of_pass = SCRUB_PASS_MIN.saturating_sub(pass_started_at.elapsed());
+        let interval = if has_ended_pass { rest_of_pass.max(SCRUB_INTERVAL) } else { SCRUB_INTERVAL };
+        let pause = tokio::time::timeout(interval, proposer.repair_signal().notified());
         if pause.await.is_ok() {
             (next, unthrottled) = (journal.sealed_chunk_count(), journal.sealed_chunk_count());
         }

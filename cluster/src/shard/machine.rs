@@ -14,6 +14,7 @@ mod aligned_buffer;
 mod checkpoint_writer;
 pub(crate) mod followed;
 mod free_memory;
+mod seal_pace;
 mod sealer;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -497,6 +498,7 @@ impl StateMachine for ShardMachine {
     }
 
     fn checkpoint(&mut self, meta: SnapshotMetadata) -> io::Result<CheckpointProgress> {
+        self.sealer.hurry();
         let (frozen, pages) = self.books.shard_mut().freeze(SegmentNumber::FIRST);
         let mut time_page = encode_time_page(&self.books, self.latest_log_time);
         followed::set_replicated_primary_index(&mut time_page, self.followed);

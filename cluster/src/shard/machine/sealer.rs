@@ -2,6 +2,7 @@
 //! state machine does not, because reads queue behind its jobs. A second worker then merges the index, which
 //! may take seconds and delays no payment.
 
+use super::seal_pace::SealPace;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
 use fen_book::Chunk;
 use fen_ledger::shard::touched_ids;
@@ -12,13 +13,15 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use thiserror::Error;
 
 /// The number of full chunks that may be queued before the state machine blocks.
 const QUEUED_CHUNKS_MAX: usize = 2;
 /// How often a blocked state machine checks whether the disk is full.
 const DISK_FULL_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How long a stopping shard waits for a chunk, in case the disk hangs.
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The reason why sealing a chunk or merging the index failed.
 #[derive(Debug, Error)]
@@ -31,7 +34,11 @@ enum SealError {
 
 /// The state machine's handle to the background sealer.
 pub(super) struct ChunkSealer {
-    chunks: BackgroundWorker<Arc<Chunk>>,
+    /// Ends the pauses of the chunk that is being sealed.
+    hurry: Sender<()>,
+    /// The time at which the last chunk was full. `None` in a simulation, where sealing must not pause.
+    filled_at: Option<Instant>,
+    chunks: BackgroundWorker<(Arc<Chunk>, SealPace)>,
     sealed: Receiver<Result<u32, SealError>>,
     /// Sealing results that were received but not yet consumed.
     results: VecDeque<Result<u32, SealError>>,
@@ -39,7 +46,7 @@ pub(super) struct ChunkSealer {
     in_flight: usize,
     /// Chunks that are not submitted yet. While the disk is full, this can grow to as many as fitted into the
     /// log.
-    backlog: VecDeque<Arc<Chunk>>,
+    backlog: VecDeque<(Arc<Chunk>, SealPace)>,
     disk_space: DiskSpace,
     /// The first journal chunk that the current checkpoint does not depend on. Index runs are merged up to it.
     checkpoint_chunk: Arc<AtomicU32>,
@@ -59,9 +66,12 @@ impl ChunkSealer {
         let mut merger =
             start_index_merger(executor, journal.clone(), checkpoint_chunk.clone(), done.clone())?;
         let (notify_sender, notify_receiver): (Sender<u32>, Receiver<u32>) = bounded(1);
-        let work = move |chunk: Arc<Chunk>| {
+        let (hurry, hurry_receiver) = bounded(1);
+        let work = move |(chunk, mut pace): (Arc<Chunk>, SealPace)| {
             let number = chunk.number;
-            let result = disk_space.retry_while_full(JournalError::is_full, || seal(&journal, &chunk));
+            let result = disk_space.retry_while_full(JournalError::is_full, || {
+                seal(&journal, &chunk, &mut || pace.after_block(&hurry_receiver))
+            });
             let result = match result {
                 Some(result) => result.map(|()| number).map_err(SealError::Journal),
                 None => Err(SealError::DiskFull),
@@ -75,6 +85,8 @@ impl ChunkSealer {
         let (results, backlog) = (VecDeque::new(), VecDeque::new());
         Ok((
             Self {
+                hurry,
+                filled_at: executor.may_block_on_workers().then(Instant::now),
                 chunks,
                 sealed,
                 results,
@@ -89,7 +101,11 @@ impl ChunkSealer {
 
     /// Submits a chunk for sealing. Blocks while the queue is full, unless the disk is full.
     pub(super) fn seal(&mut self, chunk: Arc<Chunk>) -> io::Result<()> {
-        self.backlog.push_back(chunk);
+        let fill_time = self.filled_at.as_mut().map(|at| std::mem::replace(at, Instant::now()).elapsed());
+        self.hurry();
+        // Only a chunk with none ahead of it is paced, so one request to hurry is enough.
+        let pace = fill_time.filter(|_| self.in_flight == 0).map(SealPace::for_fill_time);
+        self.backlog.push_back((chunk, pace.unwrap_or_default()));
         self.submit_queued_chunks()?;
         while !self.backlog.is_empty() && !self.disk_space.has_waiters() {
             match self.sealed.recv_timeout(DISK_FULL_POLL_INTERVAL) {
@@ -102,6 +118,13 @@ impl ChunkSealer {
             self.submit_queued_chunks()?;
         }
         Ok(())
+    }
+
+    /// Seals the submitted chunks without further pauses, because a checkpoint or another chunk waits for them.
+    pub(super) fn hurry(&self) {
+        if self.in_flight > 0 {
+            let _already_requested = self.hurry.try_send(());
+        }
     }
 
     /// Submits as many chunks as fit: one in progress and the rest queued.
@@ -134,6 +157,18 @@ impl ChunkSealer {
     }
 }
 
+impl Drop for ChunkSealer {
+    /// Waits for the submitted chunks, so that no segment is written after the shard's files are reopened or removed.
+    fn drop(&mut self) {
+        self.hurry();
+        for _chunk in 0..self.in_flight {
+            if self.sealed.recv_timeout(STOP_TIMEOUT).is_err() {
+                return;
+            }
+        }
+    }
+}
+
 /// Starts a worker that merges index runs when triggered. On a full disk the merge is retried after the next
 /// chunk.
 fn start_index_merger(
@@ -155,10 +190,10 @@ fn start_index_merger(
     executor.spawn_background("fen-merge", 1, merge)
 }
 
-fn seal(journal: &Journal, chunk: &Chunk) -> Result<(), JournalError> {
+fn seal(journal: &Journal, chunk: &Chunk, pause: &mut dyn FnMut()) -> Result<(), JournalError> {
     // After a restart the log is replayed from the checkpoint, so the chunk may be sealed already.
     if journal.sealed_chunk_count() <= chunk.number {
-        journal.seal(chunk, &touched_ids(chunk))?;
+        journal.seal_with_pauses(chunk, &touched_ids(chunk), pause)?;
     }
     Ok(())
 }

@@ -241,6 +241,16 @@ impl Journal {
     /// accounts in `chunk.touches`. Sealing a chunk again is idempotent, except that it restores a lost
     /// segment.
     pub fn seal(&self, chunk: &Chunk, account_ids: &[AccountId]) -> Result<SegmentHash, JournalError> {
+        self.seal_with_pauses(chunk, account_ids, &mut || {})
+    }
+
+    /// Like [`Journal::seal`], and calls `pause` after encoding each block, so that the caller can pace the work.
+    pub fn seal_with_pauses(
+        &self,
+        chunk: &Chunk,
+        account_ids: &[AccountId],
+        pause: &mut dyn FnMut(),
+    ) -> Result<SegmentHash, JournalError> {
         // The lock also keeps the ranges of all runs disjoint, because only sealing adds ranges.
         let sealing = lock_ignoring_poison(&self.sealing);
         let view = self.sealed_snapshot();
@@ -248,6 +258,7 @@ impl Journal {
         let mut entries = SegmentEntries::for_segment(chunk.number);
         let bytes = encode_and_visit(chunk, account_ids, &mut |first, records| {
             entries.add_block(first, records, other_runs);
+            pause();
         });
         let hash = SegmentHash::compute(&bytes);
         match view.segments.get(u32_to_usize(chunk.number)) {

@@ -1,0 +1,74 @@
+//! Spreads the sealing of a chunk over a part of the time that the chunk took to fill.
+//!
+//! Sealing takes tens of milliseconds of CPU time. A low thread priority does not help a node under a CPU quota, as in
+//! a container: the burst uses up the quota, and the kernel then suspends the threads that serve payments too. A shard
+//! that fills a chunk within a second is not paced, and neither is a chunk that something waits for.
+
+use crossbeam_channel::{Receiver, RecvTimeoutError};
+use std::time::Duration;
+
+/// Chunks that fill faster than this are sealed without pauses.
+const PACED_FILL_TIME_MIN: Duration = Duration::from_secs(1);
+/// The pauses for one chunk add up to its fill time divided by this.
+const FILL_TIME_DIVISOR: u32 = 2;
+const TOTAL_PAUSE_MAX: Duration = Duration::from_secs(8);
+/// A segment has 256 blocks.
+const BLOCKS_PER_PAUSE: u32 = 8;
+const PAUSES_PER_CHUNK: u32 = 256 / BLOCKS_PER_PAUSE;
+
+/// The pauses during the sealing of one chunk.
+#[derive(Default)]
+pub(super) struct SealPace {
+    pause: Duration,
+    blocks: u32,
+}
+
+impl SealPace {
+    /// Returns the pace for a chunk that took `fill_time` to fill.
+    pub(super) fn for_fill_time(fill_time: Duration) -> Self {
+        if fill_time < PACED_FILL_TIME_MIN {
+            return Self::default();
+        }
+        Self { pause: (fill_time / FILL_TIME_DIVISOR).min(TOTAL_PAUSE_MAX) / PAUSES_PER_CHUNK, blocks: 0 }
+    }
+
+    /// Pauses if it is time to. A message on `hurry`, or the loss of its sender, ends all pauses for this chunk.
+    pub(super) fn after_block(&mut self, hurry: &Receiver<()>) {
+        self.blocks += 1;
+        if !self.pause.is_zero()
+            && self.blocks.is_multiple_of(BLOCKS_PER_PAUSE)
+            && hurry.recv_timeout(self.pause) != Err(RecvTimeoutError::Timeout)
+        {
+            self.pause = Duration::ZERO;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crossbeam_channel::bounded;
+
+    #[test]
+    fn total_pause_is_half_the_fill_time_within_limits() {
+        let total_ms = |fill_ms| {
+            (SealPace::for_fill_time(Duration::from_millis(fill_ms)).pause * PAUSES_PER_CHUNK).as_millis()
+        };
+        assert_eq!([0, 999, 1_000, 10_000, 3_600_000].map(total_ms), [0, 0, 500, 5_000, 8_000]);
+    }
+
+    #[test]
+    fn a_request_to_hurry_or_a_shutdown_ends_the_pauses() {
+        let (sender, hurry) = bounded(1);
+        let pause_after_some_blocks = || {
+            let mut pace = SealPace::for_fill_time(Duration::from_mins(1));
+            (0..BLOCKS_PER_PAUSE).for_each(|_| pace.after_block(&hurry));
+            pace.pause
+        };
+        assert!(!pause_after_some_blocks().is_zero());
+        sender.send(()).unwrap();
+        assert!(pause_after_some_blocks().is_zero());
+        drop(sender);
+        assert!(pause_after_some_blocks().is_zero());
+    }
+}
