@@ -43,6 +43,7 @@ use fen_api::records::PackedResult;
 use fen_api::replies;
 use fen_book::clearing::{NO_TRANSFER, Step, is_clearing, step_id};
 use fen_book::command::kind;
+use fen_book::home::{Slot, home};
 use fen_book::purpose::PaymentStep;
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{
@@ -98,11 +99,16 @@ fn invalid_entry_error(reason: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("invalid log entry: {reason}"))
 }
 
-/// See [`ShardLedger::owns_payer`].
+/// See [`ShardLedger::owns_payer`]. The payer has no slot if it is an account that all shards share.
 #[inline]
-fn serves_payer(slot_ownership: Option<&SlotOwnership>, shard: u32, payer: AccountId) -> bool {
-    slot_ownership
-        .is_none_or(|slot_ownership| slot_ownership.shard == shard && slot_ownership.accepts_writes(payer))
+fn serves_payer(
+    slot_ownership: Option<&SlotOwnership>,
+    shard: u32,
+    payer_slot: impl FnOnce() -> Option<Slot>,
+) -> bool {
+    slot_ownership.is_none_or(|ownership| {
+        ownership.shard == shard && payer_slot().is_none_or(|slot| ownership.accepts_writes_in_slot(slot))
+    })
 }
 
 impl ShardLedger {
@@ -262,7 +268,7 @@ impl ShardLedger {
     /// Returns whether this shard serves a cross-shard transfer's payer and will continue to.
     #[inline]
     fn owns_payer(&self, payer: AccountId) -> bool {
-        serves_payer(self.slot_ownership.as_ref(), self.number, payer)
+        serves_payer(self.slot_ownership.as_ref(), self.number, || home(payer).slot())
     }
 
     /// Returns a digest of the entire state. Replicas that have applied the same log have the same digest.

@@ -10,8 +10,8 @@
 //!
 //! A lone stream and large requests cause no pause.
 //!
-//! Each [`Priority`] has its own streams. Those of bulk transfers have a much longer interval, and their large
-//! requests are sent at once.
+//! Each [`Priority`] has its own streams. Those of bulk transfers have a much longer interval, even with few shards,
+//! and their large requests are sent at once.
 //!
 //! The responses of a round share one log entry on the source too. They wait for the round's last response, but
 //! only for a time in proportion to its size, so that a slow shard holds up no others.
@@ -21,7 +21,7 @@ use crate::directory::Directory;
 use crate::peer_request::Priority;
 use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
-use fen_book::home::{Home, home};
+use fen_book::home::home;
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -29,6 +29,8 @@ use tokio::time::Instant;
 
 /// A request with fewer transfers is small: its fixed cost is a significant part of its total cost.
 const SMALL_REQUEST_TRANSFERS: usize = 256;
+/// The same for bulk transfers, whose callers prefer a low cost to a low latency.
+const SMALL_BULK_REQUEST_TRANSFERS: usize = 1_024;
 /// The initial capacity of a bulk stream's queue.
 const BULK_QUEUE_CAPACITY: usize = 64;
 /// Responses may wait one millisecond longer for every this many transfers in their round.
@@ -59,10 +61,7 @@ impl StreamKey {
         local_shard: u32,
         directory: &Directory,
     ) -> Self {
-        let slot = match home(transfer.transfer.credit_account_id) {
-            Home::Slot(slot) => Some(slot),
-            Home::Everywhere | Home::Inherited => None,
-        };
+        let slot = home(transfer.transfer.credit_account_id).slot();
         Self {
             to: slot.and_then(|slot| directory.shard_of_slot(slot)).unwrap_or(GroupId(transfer.target)),
             is_payee_moving: slot.is_some_and(|slot| directory.is_slot_moving(slot)),
@@ -128,7 +127,7 @@ impl CrossShardStreams {
         // A paced round starts only at the end of a pause, together with those of other shards.
         match (has_paused || interval_end.is_none(), self.priority) {
             (true, _) => self.start_round(1),
-            (false, Priority::Bulk) => self.start_round(SMALL_REQUEST_TRANSFERS),
+            (false, Priority::Bulk) => self.start_round(SMALL_BULK_REQUEST_TRANSFERS),
             (false, Priority::Normal) => Vec::new(),
         }
     }
@@ -175,9 +174,13 @@ impl CrossShardStreams {
         let counts_busy_streams = self.priority == Priority::Bulk;
         let counted =
             self.waiting.iter().filter(|(key, _)| counts_busy_streams || !self.in_flight.contains_key(*key));
-        let small_requests =
-            counted.filter(|(_, queue)| queue.len() < SMALL_REQUEST_TRANSFERS).count() as u64;
-        let interval_ms = (small_requests.saturating_sub(1) * self.pacing_ms).min(self.pause_ms_max());
+        let (small_size, interval_ms_min) = match self.priority {
+            Priority::Normal => (SMALL_REQUEST_TRANSFERS, 0),
+            Priority::Bulk => (SMALL_BULK_REQUEST_TRANSFERS, self.pause_ms_max() / 2),
+        };
+        let small_requests = counted.filter(|(_, queue)| queue.len() < small_size).count() as u64;
+        let further_requests = small_requests.checked_sub(1).filter(|further| *further > 0)?;
+        let interval_ms = (further_requests * self.pacing_ms).clamp(interval_ms_min, self.pause_ms_max());
         // Intervals are powers of two, so that those of shards under different loads end together.
         let interval_ns = 1_000_000_u64 << interval_ms.checked_ilog2()?;
         Some(Duration::from_nanos(interval_ns - now_ns % interval_ns))
@@ -260,15 +263,15 @@ mod tests {
         };
         (2..=6).for_each(|target| push(&mut streams, target));
         assert_eq!(due_targets(&mut streams, 10), [0; 0]);
-        assert_eq!(streams.paused_until(), Some(start + Duration::from_millis(256)));
+        assert_eq!(streams.paused_until(), Some(start + Duration::from_millis(512)));
         // More streams would mean a longer interval, but the waiting transfers keep their time.
         (7..=24).for_each(|target| push(&mut streams, target));
-        (0..SMALL_REQUEST_TRANSFERS).for_each(|_| push(&mut streams, 3));
-        assert_eq!(due_targets(&mut streams, 255), [3]);
-        assert_eq!(due_targets(&mut streams, 256).len(), 22);
+        (0..SMALL_BULK_REQUEST_TRANSFERS).for_each(|_| push(&mut streams, 3));
+        assert_eq!(due_targets(&mut streams, 511), [3]);
+        assert_eq!(due_targets(&mut streams, 512).len(), 22);
         // A lone stream does not wait.
         push(&mut streams, 25);
-        assert_eq!(due_targets(&mut streams, 257), [25]);
+        assert_eq!(due_targets(&mut streams, 513), [25]);
     }
 
     #[test]

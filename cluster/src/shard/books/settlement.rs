@@ -18,16 +18,14 @@ impl ShardLedger {
         let mut decisions = SingleRecordDecisions::with_capacity(
             self.cross_shard_transfers.len().min(steps::TRANSFERS_PER_STEP_MAX),
         );
-        let (pendings, slot_ownership) = (self.shard.book().pendings(), self.slot_ownership.as_ref());
         for range in ranges {
             self.cross_shard_transfers.remove_payments(*range, |row| {
-                let reserved = &pendings.get(row.id).expect("an undecided payment is reserved").transfer;
-                let is_served = serves_payer(slot_ownership, self.number, reserved.debit_account_id);
+                let is_served = serves_payer(self.slot_ownership.as_ref(), self.number, || row.payer_slot());
                 if is_served {
                     decisions.add(
                         decisions.events.len(),
                         row.initiator,
-                        clearing::decided(reserved, Ok(reserved.amount)),
+                        clearing::acceptance_in_full(row.id),
                     );
                 }
                 is_served

@@ -111,6 +111,12 @@ impl WaitingListeners {
         awaited
     }
 
+    /// Loads the index entries of these ids into the CPU cache. These reads overlap, whereas the lookups that follow
+    /// would wait for each miss in turn.
+    fn preload_index(&self, ids: impl Iterator<Item = TransferId>) {
+        std::hint::black_box(ids.fold(0, |entries, id| entries ^ self.index.peek(hash_of(id.get()))));
+    }
+
     /// Returns the first row that waits for this event.
     fn first_waiting_row(&self, id: TransferId, milestone: TransferMilestone) -> Option<RowNumber> {
         let is_match = |row| {
@@ -192,6 +198,7 @@ impl CrossShardTracker {
     ) -> OutcomeListener {
         let inbox = Arc::new(OutcomeInbox::default());
         let mut waiting = lock_ignoring_poison(&self.waiting);
+        waiting.preload_index(milestones.iter().map(|(id, _)| *id));
         waiting.last_number += 1;
         let number = waiting.last_number;
         waiting.inboxes.insert(number, inbox.clone());
@@ -215,10 +222,11 @@ impl CrossShardTracker {
     /// after a leader change, the priority is normal.
     pub fn visit_with_priority<'a>(
         &self,
-        transfers: impl Iterator<Item = &'a CrossShardTransfer>,
+        transfers: impl Iterator<Item = &'a CrossShardTransfer> + Clone,
         mut visit: impl FnMut(&CrossShardTransfer, Priority),
     ) {
         let waiting = lock_ignoring_poison(&self.waiting);
+        waiting.preload_index(transfers.clone().map(|open| open.transfer.id));
         for open in transfers {
             let is_undecided = open.stage() == CrossShardStage::Out;
             let milestone = if is_undecided { TransferMilestone::Decision } else { TransferMilestone::End };
@@ -236,6 +244,7 @@ impl CrossShardTracker {
         if waiting.inboxes.is_empty() {
             return;
         }
+        waiting.preload_index(results.iter().map(|(_, id, _)| *id));
         // Transfers that settle together were usually submitted together.
         let (mut listener, mut batch) = (0, DeliveredResults::new());
         for (milestone, id, result) in results {

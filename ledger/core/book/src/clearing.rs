@@ -161,6 +161,13 @@ pub fn reservation_outcome(reservation: &Transfer, amount: Result<Amount, Create
     }
 }
 
+/// Builds the decision for the payer's shard that posts the whole reserved amount of a payment.
+#[inline]
+pub fn acceptance_in_full(id: TransferId) -> Transfer {
+    let flags = TransferFlags::TO_OTHER_SHARD.with(TransferFlags::POST_PENDING_TRANSFER);
+    Transfer { id, amount: Amount::MAX, flags, ..Transfer::default() }
+}
+
 /// Returns a record as the client submitted it: from payer to payee, regardless of their shards.
 pub fn to_submitted_transfer(record: &Transfer) -> Transfer {
     if !record.flags.intersects(TransferFlags::CROSS_SHARD) {

@@ -23,6 +23,12 @@ impl Slot {
         self.0
     }
 
+    /// Returns the slot with this number, if there is one.
+    #[inline]
+    pub fn from_number(number: u16) -> Option<Self> {
+        (number < SLOTS).then_some(Self(number))
+    }
+
     /// Returns a customer's slot: the upper twelve bits of a fixed hash of all 64. The hash is the
     /// `SplitMix64` finalizer, a bijection, with the constants of Stafford's variant 13.
     fn of_customer(customer: u64) -> Self {
@@ -116,6 +122,17 @@ pub enum Home {
     Everywhere,
     /// Unspecified: a post or void inherits the account from its pending transfer.
     Inherited,
+}
+
+impl Home {
+    /// Returns the slot of a customer's account, and `None` for any other account.
+    #[inline]
+    pub fn slot(self) -> Option<Slot> {
+        match self {
+            Self::Slot(slot) => Some(slot),
+            Self::Everywhere | Self::Inherited => None,
+        }
+    }
 }
 
 /// Returns the placement of the account with this id.

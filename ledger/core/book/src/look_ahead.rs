@@ -4,6 +4,9 @@
 //! index entries are requested [`INDEX_PREFETCH_DISTANCE`] events ahead. When they have arrived,
 //! [`RECORD_PREFETCH_DISTANCE`] events ahead, they are read to request the accounts. Nothing is decided here:
 //! planning repeats every lookup and finds the data in cache.
+//!
+//! The decision on a cross-shard payment names only its reservation, so it takes one more stage: the index entry,
+//! the reservation, and then the payer's account.
 
 use crate::book::Book;
 use crate::slots::hash_of;
@@ -13,6 +16,14 @@ use crate::transfer::{Transfer, TransferFlags};
 const TRANSFERS_PER_PREFETCH: usize = 2;
 const INDEX_PREFETCH_DISTANCE: usize = 16;
 const RECORD_PREFETCH_DISTANCE: usize = 8;
+const PAYER_PREFETCH_DISTANCE: usize = 4;
+
+/// Returns whether an event posts or voids a payment to another shard.
+#[inline]
+fn is_payment_decision(transfer: &Transfer) -> bool {
+    let resolves = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+    transfer.flags.contains(TransferFlags::TO_OTHER_SHARD) && transfer.flags.intersects(resolves)
+}
 
 impl Book {
     /// Prefetches for the transfers after the one at `next`, which is about to be planned. Returns the number of
@@ -24,6 +35,12 @@ impl Book {
             let end = start.saturating_add(TRANSFERS_PER_PREFETCH).min(transfers.len());
             transfers.get(if next == 0 { 0 } else { start }..end).unwrap_or_default()
         };
+        // Decisions are never mixed with other events.
+        if self.is_cross_shard && transfers.get(next).is_some_and(is_payment_decision) {
+            let distances = [INDEX_PREFETCH_DISTANCE, RECORD_PREFETCH_DISTANCE, PAYER_PREFETCH_DISTANCE];
+            self.prefetch_decisions(distances.map(ahead));
+            return TRANSFERS_PER_PREFETCH;
+        }
         for transfer in ahead(INDEX_PREFETCH_DISTANCE) {
             self.prefetch_index_entries(transfer);
         }
@@ -31,6 +48,20 @@ impl Book {
             self.prefetch_transfer_state(transfer);
         }
         TRANSFERS_PER_PREFETCH
+    }
+
+    fn prefetch_decisions(&self, [for_index, for_reservation, for_payer]: [&[Transfer]; 3]) {
+        for decision in for_index {
+            self.pendings.prefetch_index_entry(hash_of(decision.id.get()));
+            self.tail.prefetch_index_entries(decision.id);
+        }
+        for decision in for_reservation {
+            self.pendings.prefetch(hash_of(decision.id.get()));
+        }
+        for reservation in for_payer.iter().filter_map(|decision| self.pendings.get(decision.id)) {
+            self.accounts.prefetch(reservation.debit);
+            self.deposits.prefetch_up_to_date(reservation.debit);
+        }
     }
 
     #[inline]
@@ -49,9 +80,6 @@ impl Book {
             let Some(slot) = self.accounts.likely_slot_for_hash(hash_of(account.get())) else { continue };
             self.accounts.prefetch(slot);
             self.deposits.prefetch_up_to_date(slot);
-        }
-        if transfer.flags.contains(TransferFlags::TO_OTHER_SHARD) {
-            self.pendings.prefetch(hash_of(transfer.id.get()));
         }
     }
 }

@@ -7,7 +7,11 @@ use super::{CrossShardTransfer, STALE_ENTRIES_MIN};
 use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::steps::{LEDGER_INITIATED_FLAG, mark_ledger_initiated};
 use fen_book::clearing::to_submitted_transfer;
+use fen_book::home::{Slot, home};
 use fen_book::{Timestamp, Transfer, TransferId};
+
+/// Marks a payer that all shards share. No slot has this number.
+const NO_PAYER_SLOT: u16 = u16::MAX;
 
 /// The fields of a [`CrossShardTransfer`] that its reservation does not have.
 #[derive(Clone, Copy)]
@@ -20,6 +24,8 @@ pub(crate) struct PaymentRow {
     pub(crate) initiator: u32,
     pub(super) target: u32,
     source: [u8; 2],
+    /// The number of the payer's slot, or [`NO_PAYER_SLOT`]. With it, a decision need not read the reservation.
+    payer_slot: u16,
     pub(super) contested: u8,
     is_ledger_initiated: bool,
     is_decided: bool,
@@ -37,10 +43,15 @@ impl PaymentRow {
             initiator: payment.initiator_index(),
             target: payment.target,
             source: payment.source,
+            payer_slot: home(payment.transfer.debit_account_id).slot().map_or(NO_PAYER_SLOT, Slot::number),
             contested: payment.contested,
             is_ledger_initiated: payment.transfer.flags.contains(LEDGER_INITIATED_FLAG),
             is_decided: false,
         }
+    }
+
+    pub(crate) fn payer_slot(&self) -> Option<Slot> {
+        Slot::from_number(self.payer_slot)
     }
 
     /// Combines the row with the payment's reservation in the book.

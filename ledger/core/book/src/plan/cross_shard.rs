@@ -3,6 +3,7 @@
 
 use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejection, TransferRequest};
 use crate::plan::PlanningView;
+use crate::quantity::Amount;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 
@@ -15,7 +16,7 @@ impl PlanningView<'_> {
     }
 
     /// Posts or voids a payment that is reserved on this shard. The other shard relies on the result, so no
-    /// account state can cause a rejection.
+    /// account state can cause a rejection. A post of the largest amount posts the whole reservation.
     pub(super) fn plan_cross_shard_resolution(
         &self,
         request: TransferRequest<'_>,
@@ -27,10 +28,11 @@ impl PlanningView<'_> {
         let reserved = pending.transfer.amount;
         let base_record = Transfer { timestamp: request.timestamp, ..pending.transfer };
         let (record, effect) = if request.has_flags(TransferFlags::POST_PENDING_TRANSFER) {
-            if transfer.amount > reserved {
+            let amount = if transfer.amount == Amount::MAX { reserved } else { transfer.amount };
+            if amount > reserved {
                 return request.reject_with(Status::ExceedsPendingTransferAmount);
             }
-            (Transfer { amount: transfer.amount, ..base_record }, BalanceEffect::Settle { reserved })
+            (Transfer { amount, ..base_record }, BalanceEffect::Settle { reserved })
         } else {
             let flags = TransferFlags::NONE;
             (
