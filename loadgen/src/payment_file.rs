@@ -1,7 +1,7 @@
 //! Submits a payment file and executes it, as `fen batch submit` does.
 
 use crate::error::{LoadError, LoadResult};
-use fen_book::batches::{BatchOrder, BatchProgress};
+use fen_book::batches::{BatchFile, BatchOrder, BatchProgress};
 use fen_payments::file_store::{FileStore, Submission};
 use fen_payments::ledger::PaymentLedger;
 use fen_payments::rules::PaymentFileRules;
@@ -40,6 +40,15 @@ impl FileSubmission<'_> {
         books: &(dyn PaymentLedger + Sync),
         on_progress: &dyn Fn(u64),
     ) -> LoadResult<FileResult> {
+        let started = Instant::now();
+        let file = self.validate(books)?;
+        let check = started.elapsed();
+        let progress = self.execute(books, file, on_progress)?;
+        Ok(FileResult { check, total: started.elapsed(), progress })
+    }
+
+    /// Copies and validates the file, and returns its description for the registry.
+    pub(crate) fn validate(&self, books: &(dyn PaymentLedger + Sync)) -> LoadResult<BatchFile> {
         let Self { path, name, today, .. } = *self;
         let rules = PaymentFileRules::parse(self.rules).map_err(|reason| payment_file_run_error(&reason))?;
         let submission = Submission {
@@ -51,22 +60,29 @@ impl FileSubmission<'_> {
             chain_max: books.batch_limits().chain,
         };
         let file_store = FileStore::new(self.store.to_owned());
-        let started = Instant::now();
         let validated =
             file_store.validate_and_store(books, path, (&rules, self.rules), &submission, &mut |_| {});
-        let validated = validated.map_err(|error| payment_file_run_error(&error))?;
-        let check = started.elapsed();
-        let reply = books.registry(&BatchOrder::Enter(Box::new(validated.file)));
+        Ok(validated.map_err(|error| payment_file_run_error(&error))?.file)
+    }
+
+    /// Registers the validated file and executes its items.
+    pub(crate) fn execute(
+        &self,
+        books: &(dyn PaymentLedger + Sync),
+        file: BatchFile,
+        on_progress: &dyn Fn(u64),
+    ) -> LoadResult<BatchProgress> {
+        let reply = books.registry(&BatchOrder::Enter(Box::new(file)));
         let entry = reply.map_err(|error| payment_file_run_error(&error))?.entry;
         let entry =
             entry.ok_or_else(|| LoadError::Process("the registry did not accept the file".to_owned()))?;
+        let file_store = FileStore::new(self.store.to_owned());
         let stored = file_store.open_entry(&entry).map_err(|error| payment_file_run_error(&error))?;
         let mut seen = 0;
-        let finished = stored.execute(books, &entry, today, &mut |progress| {
+        let finished = stored.execute(books, &entry, self.today, &mut |progress| {
             on_progress(progress.position.saturating_sub(seen));
             seen = progress.position;
         });
-        let finished = finished.map_err(|error| payment_file_run_error(&error))?;
-        Ok(FileResult { check, total: started.elapsed(), progress: finished.progress })
+        Ok(finished.map_err(|error| payment_file_run_error(&error))?.progress)
     }
 }

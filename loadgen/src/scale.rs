@@ -11,7 +11,7 @@
 //! **Invariants.** Every operation must succeed, every account must match the operations sent, every replica
 //! must pass the audit, and no group may hold an election. Otherwise the report contains no figures.
 //!
-//! Not measured: a real network, separate disks, TLS, and background work that the short windows do not trigger.
+//! Not measured: a real network, separate disks, TLS, and checkpoints, which the short windows rarely trigger.
 
 mod accounting;
 mod capped;
@@ -71,10 +71,15 @@ fn measure_cluster(
     let terms = cluster.raft_terms()?;
     progress.step("accounts", 1);
     let mut load = ShardLoad::open(plan, cluster)?;
+    // The figures of a debug build mean nothing, and this would take it minutes.
+    if !cfg!(debug_assertions) {
+        load.fill_first_segment()?;
+    }
     if plan.workload == ScaleWorkload::Loans {
         loans::prepare_loan_workload(&mut load)?;
     }
-    let mut send = |workload, schedule| match workload {
+    let mut send = |workload, schedule: pace::SendSchedule| match workload {
+        ScaleWorkload::CrossShard if plan.is_bulk => load.send_transfers(workload, schedule.with_bulk_wait()),
         ScaleWorkload::Loans => loans::send(&mut load, schedule),
         ScaleWorkload::Transfers | ScaleWorkload::CrossShard | ScaleWorkload::HotMerchant => {
             load.send_transfers(workload, schedule)
@@ -82,14 +87,11 @@ fn measure_cluster(
     };
     progress.step("warm-up", 1);
     send(plan.workload, pace::SendSchedule::at_rate(plan.rate, plan.duration / 8, plan.p99_max))?;
+    counters::wait_until_sealed(cluster)?;
     if plan.method != ScaleMethod::Capped {
         progress.step("accounting", 1);
-        let mut cost =
-            |workload| accounting::measure_node_cost(plan, cluster, &mut |schedule| send(workload, schedule));
-        run.accounting = Some(cost(plan.workload)?);
-        if plan.workload == ScaleWorkload::CrossShard {
-            run.local_accounting = Some(cost(ScaleWorkload::Transfers)?);
-        }
+        let (cost, local_cost) = accounting::measure_node_costs(plan, cluster, &mut send)?;
+        (run.accounting, run.local_accounting) = (Some(cost), local_cost);
     }
     if plan.method != ScaleMethod::Accounting {
         progress.step("capped", 1);

@@ -34,15 +34,19 @@ message_mappings! {
 }
 
 /// The acceptance modes of a file, indexed by wire number.
-const ACCEPTANCE_MODES: [Acceptance; 3] = [Acceptance::Items, Acceptance::Whole, Acceptance::Held];
+const PAYMENT_FILE_ACCEPTANCE_MODES: [Acceptance; 3] =
+    [Acceptance::Items, Acceptance::Whole, Acceptance::Held];
 
 impl MessageField<u32> for Acceptance {
     fn to_wire(&self) -> u32 {
-        (0..).zip(ACCEPTANCE_MODES).find(|(_, known)| known == self).map_or(0, |(number, _)| number)
+        (0..)
+            .zip(PAYMENT_FILE_ACCEPTANCE_MODES)
+            .find(|(_, known)| known == self)
+            .map_or(0, |(number, _)| number)
     }
 
     fn from_wire(wire_value: &u32) -> Result<Self, FieldError> {
-        let known = (0..).zip(ACCEPTANCE_MODES).find(|(number, _)| number == wire_value);
+        let known = (0..).zip(PAYMENT_FILE_ACCEPTANCE_MODES).find(|(number, _)| number == wire_value);
         known.map(|(_, known)| known).ok_or(FieldError::UnknownVariant)
     }
 }

@@ -100,7 +100,7 @@ impl Network {
     /// Enables ordered mode: each command is sent only after the previous one has completed, so commands
     /// execute in submission order on any node or connection.
     #[must_use]
-    pub fn in_order(self) -> Self {
+    pub fn with_sequential_commands(self) -> Self {
         Self { previous_done: Some(Mutex::default()), ..self }
     }
 

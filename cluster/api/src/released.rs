@@ -62,6 +62,14 @@ impl Client {
 }
 
 #[doc(hidden)]
+impl crate::Network {
+    #[must_use]
+    pub fn in_order(self) -> Self {
+        self.with_sequential_commands()
+    }
+}
+
+#[doc(hidden)]
 impl BatchingDelay {
     pub fn sets_out(&mut self, count: usize, expected: usize) {
         self.record_sent(count, expected);

@@ -3,24 +3,35 @@
 //! A node's usage per second is modelled as `idle + cost * operations per second`. Two windows at different
 //! rates give both unknowns. The cost includes the node's work as a follower of two other shards, and any work
 //! that other shards' operations cause on it.
+//!
+//! The speed of a shared machine drifts, so each rate is measured in several short windows, which alternate with those
+//! of the other rate and of the workload that it is compared with.
 
 use super::counters::{self, MeteredWindow};
 use super::nodes::ScaleCluster;
 use super::pace::{PacedResult, SendSchedule};
-use super::plan::ScalePlan;
+use super::plan::{ScalePlan, ScaleWorkload};
 use super::report::{FixedRateWindow, NodeCost};
 use crate::error::LoadResult;
 use crate::measure::{ratio_or_zero, to_f64};
+use crate::timing::ResponseTimings;
 use std::time::Duration;
 
-/// The lower rate, as a fraction of the higher one.
-const LOWER_RATE_FRACTION: f64 = 0.25;
 /// The time after a window during which followers and background threads complete its work.
 const DRAIN_TIME: Duration = Duration::from_millis(500);
 /// The latency at which a window is abandoned as an overload.
 const LATENCY_MAX: Duration = Duration::from_secs(5);
+/// The shortest window, unless the whole measurement is shorter.
+const WINDOW_MIN: Duration = Duration::from_secs(6);
+/// The fewest commands per shard in a window. The loan workload has three kinds.
+const WINDOW_COMMANDS_MIN: f64 = 3.0;
+/// How often a window is repeated because it included sealing.
+const WINDOW_REPEATS_MAX: u32 = 2;
 
-/// The usage during one window.
+/// Sends one window of a workload.
+pub(super) type SendWindow<'a> = dyn FnMut(ScaleWorkload, SendSchedule) -> LoadResult<PacedResult> + 'a;
+
+/// The usage at one rate.
 struct RateSample {
     summary: FixedRateWindow,
     /// Operations per second of one shard.
@@ -29,45 +40,139 @@ struct RateSample {
     nodes: Vec<[f64; 4]>,
 }
 
-/// Sends a load at two rates and returns the busiest node's cost.
-pub(super) fn measure_node_cost(
-    plan: &ScalePlan,
-    cluster: &ScaleCluster,
-    send: &mut dyn FnMut(SendSchedule) -> LoadResult<PacedResult>,
-) -> LoadResult<NodeCost> {
-    let mut sample = |rate: f64| -> LoadResult<RateSample> {
-        // A scrape probes every shard, so it stays outside the interval in which CPU time is measured. Its
-        // messages are the same in both windows and cancel out.
-        let before = counters::scrape_node_counters(cluster)?;
-        let window = counters::meter_load(cluster, || {
-            let result = send(SendSchedule::at_rate(rate, plan.duration, LATENCY_MAX))?;
-            std::thread::sleep(DRAIN_TIME);
-            Ok(result)
-        })?;
-        Ok(RateSample::from_window(&window, &before, &counters::scrape_node_counters(cluster)?))
-    };
-    let low = sample(plan.rate * LOWER_RATE_FRACTION)?;
-    Ok(fit_node_cost(&low, &sample(plan.rate)?))
+/// The total usage in the windows of one workload and rate.
+struct RateTotals {
+    workload: ScaleWorkload,
+    rate: f64,
+    windows: u32,
+    seconds: f64,
+    operations: u64,
+    timing: ResponseTimings,
+    is_overloaded: bool,
+    generator_cpu: f64,
+    /// For each node: CPU seconds, bytes, messages and flushes.
+    nodes: Vec<[f64; 4]>,
 }
 
-impl RateSample {
-    fn from_window(window: &MeteredWindow, before: &[[f64; 3]], after: &[[f64; 3]]) -> Self {
-        let MeteredWindow { result, seconds, node_cpu, generator_cpu } = window;
-        let usage = |(node, cpu): (usize, &f64)| {
-            let counted = |metric: usize| after[node][metric] - before[node][metric];
-            [*cpu, counted(0), counted(1), counted(2)].map(|total| total / seconds)
+/// Returns the busiest node's cost for the plan's workload and, if that is cross-shard, for local transfers.
+///
+/// A shard sends a round of cross-shard requests every second, however few transfers there are. The difference between
+/// two rates would hide that cost, so both kinds of transfer are then compared with the idle cluster.
+pub(super) fn measure_node_costs(
+    plan: &ScalePlan,
+    cluster: &ScaleCluster,
+    send: &mut SendWindow<'_>,
+) -> LoadResult<(NodeCost, Option<NodeCost>)> {
+    let (workload, rate) = (plan.workload, plan.rate);
+    if workload != ScaleWorkload::CrossShard {
+        let [low, high] =
+            sample_loads(plan, cluster, [(workload, plan.lower_rate()), (workload, rate)], send)?;
+        return Ok((fit_node_cost(&low, &high), None));
+    }
+    let loads = [(ScaleWorkload::Transfers, rate), (workload, 0.0), (workload, rate)];
+    let [local, idle, cross_shard] = sample_loads(plan, cluster, loads, send)?;
+    Ok((fit_node_cost(&idle, &cross_shard), Some(fit_node_cost(&idle, &local))))
+}
+
+/// Returns the usage under each load, which is a workload and its rate.
+///
+/// Sealing is rare at these rates, and would be charged to whichever workload was running. If workloads are compared,
+/// a window that includes it is therefore repeated.
+fn sample_loads<const LOADS: usize>(
+    plan: &ScalePlan,
+    cluster: &ScaleCluster,
+    loads: [(ScaleWorkload, f64); LOADS],
+    send: &mut SendWindow<'_>,
+) -> LoadResult<[RateSample; LOADS]> {
+    let mut totals = loads.map(|(workload, rate)| RateTotals::new(workload, rate, cluster.size()));
+    let rounds = round_count(plan);
+    let repeats_max =
+        if loads.iter().any(|(workload, _)| *workload != plan.workload) { WINDOW_REPEATS_MAX } else { 0 };
+    // A scrape probes every shard, so it stays outside the interval in which CPU time is measured. Its
+    // messages are the same in all windows and cancel out.
+    let mut before = counters::scrape_node_counters(cluster)?;
+    for round in 0..rounds {
+        for step in 0..totals.len() {
+            // Every other round is in reverse order, which cancels a steady drift.
+            let index = if round % 2 == 0 { step } else { totals.len() - 1 - step };
+            let (workload, rate) = (totals[index].workload, totals[index].rate);
+            for repeats in 0..=repeats_max {
+                let window = meter_window(cluster, (workload, rate), plan.duration / rounds, send)?;
+                let is_discarded = window.has_sealed && repeats < repeats_max;
+                if is_discarded {
+                    counters::wait_until_sealed(cluster)?;
+                }
+                let earlier = std::mem::replace(&mut before, counters::scrape_node_counters(cluster)?);
+                if !is_discarded {
+                    totals[index].add_window(&window, &earlier, &before);
+                    break;
+                }
+            }
+        }
+    }
+    Ok(totals.each_ref().map(RateTotals::per_second))
+}
+
+/// Measures one window of a load, including the deferred work that follows it. At a rate of zero nothing is sent.
+fn meter_window(
+    cluster: &ScaleCluster,
+    (workload, rate): (ScaleWorkload, f64),
+    duration: Duration,
+    send: &mut SendWindow<'_>,
+) -> LoadResult<MeteredWindow> {
+    counters::meter_load(cluster, || {
+        let result = if rate > 0.0 {
+            send(workload, SendSchedule::at_rate(rate, duration, LATENCY_MAX))?
+        } else {
+            std::thread::sleep(duration);
+            PacedResult::default()
         };
-        let operations = to_f64(result.operations);
+        std::thread::sleep(DRAIN_TIME);
+        Ok(result)
+    })
+}
+
+/// Returns the number of windows into which the time at each rate is divided.
+fn round_count(plan: &ScalePlan) -> u32 {
+    let window = WINDOW_MIN.max(Duration::from_secs_f64(WINDOW_COMMANDS_MIN / plan.lower_rate()));
+    u32::try_from(plan.duration.as_millis() / window.as_millis()).unwrap_or(1).max(1)
+}
+
+impl RateTotals {
+    fn new(workload: ScaleWorkload, rate: f64, nodes: u16) -> Self {
+        let (windows, seconds, operations, timing, is_overloaded, generator_cpu) = Default::default();
+        let nodes = vec![[0.0; 4]; usize::from(nodes)];
+        Self { workload, rate, windows, seconds, operations, timing, is_overloaded, generator_cpu, nodes }
+    }
+
+    /// Adds a window, given the nodes' counters before and after it.
+    fn add_window(&mut self, window: &MeteredWindow, before: &[[f64; 3]], after: &[[f64; 3]]) {
+        self.windows += 1;
+        self.seconds += window.seconds;
+        self.operations += window.result.operations;
+        self.timing.merge(&window.result.timing);
+        self.is_overloaded |= window.result.was_abandoned || window.result.fell_behind;
+        self.generator_cpu += window.generator_cpu;
+        for (node, [cpu, counted @ ..]) in self.nodes.iter_mut().enumerate() {
+            *cpu += window.node_cpu[node];
+            for (metric, total) in counted.iter_mut().enumerate() {
+                *total += after[node][metric] - before[node][metric];
+            }
+        }
+    }
+
+    fn per_second(&self) -> RateSample {
+        let (operations, seconds) = (to_f64(self.operations), self.seconds);
         let summary = FixedRateWindow {
-            operations: result.operations,
-            seconds: *seconds,
-            per_second: ratio_or_zero(operations, seconds - DRAIN_TIME.as_secs_f64()),
-            p99_ms: result.timing.latency_percentiles().p99,
-            overloaded: result.was_abandoned || result.fell_behind,
-            cpus_used: (node_cpu.iter().sum::<f64>() + generator_cpu) / seconds,
+            operations: self.operations,
+            seconds,
+            per_second: ratio_or_zero(operations, seconds - (DRAIN_TIME * self.windows).as_secs_f64()),
+            p99_ms: self.timing.latency_percentiles().p99,
+            overloaded: self.is_overloaded,
+            cpus_used: (self.nodes.iter().map(|[cpu, ..]| cpu).sum::<f64>() + self.generator_cpu) / seconds,
         };
-        let shard_rate = operations / seconds / to_f64(node_cpu.len() as u64);
-        Self { summary, shard_rate, nodes: node_cpu.iter().enumerate().map(usage).collect() }
+        let nodes = self.nodes.iter().map(|totals| totals.map(|total| total / seconds)).collect();
+        RateSample { summary, shard_rate: operations / seconds / to_f64(self.nodes.len() as u64), nodes }
     }
 }
 

@@ -36,7 +36,7 @@ pub(super) fn measure_capped_rate(
 ) -> LoadResult<CappedRate> {
     let quota = CpuQuota::apply(&cluster.processes.process_ids(), plan.quota_percent, plan.cap)?;
     let (terms, mut trials) = (cluster.raft_terms()?, Vec::new());
-    while let Some(rate) = next_rate(plan.rate, &trials) {
+    while let Some(rate) = next_rate(plan.first_capped_rate(), &trials) {
         wait_until_quiet(plan, cluster)?;
         let window =
             counters::meter_load(cluster, || send(SendSchedule::at_rate(rate, plan.duration, plan.p99_max)))?;

@@ -12,6 +12,10 @@ use std::time::{Duration, Instant};
 
 /// The maximum error of a difference of two process totals, whose user and system times are in 10 ms ticks.
 const TICK_ERROR_MAX: Duration = Duration::from_millis(20);
+/// The kernel's name for a thread that seals journal segments.
+const SEALER_THREAD_NAME: &str = "fen-seal";
+/// The time within which the secondary indexes read a new segment.
+const INDEXING_INTERVAL: Duration = Duration::from_millis(2_200);
 const SCRAPE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The metrics for bytes sent to peers, frames sent to peers and durable log writes.
@@ -23,16 +27,24 @@ struct CpuSample {
     total: Duration,
     /// The nanoseconds of each live thread.
     threads: BTreeMap<OsString, u64>,
+    /// The nanoseconds of the threads that seal journal segments.
+    sealing_ns: u64,
 }
 
 impl CpuSample {
     fn read_for_process(process: u32) -> Self {
         let tasks = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+        let mut sealing_ns = 0;
         let threads = tasks.filter_map(|task| {
             let text = std::fs::read_to_string(task.path().join("schedstat")).ok()?;
-            Some((task.file_name(), text.split(' ').next()?.parse().ok()?))
+            let used_ns: u64 = text.split(' ').next()?.parse().ok()?;
+            if std::fs::read_to_string(task.path().join("comm")).ok()?.trim_end() == SEALER_THREAD_NAME {
+                sealing_ns += used_ns;
+            }
+            Some((task.file_name(), used_ns))
         });
-        Self { threads: threads.collect(), total: process_ticks(process) }
+        let threads = threads.collect();
+        Self { threads, sealing_ns, total: process_ticks(process) }
     }
 
     /// Returns the CPU time since an earlier sample. The sum over threads is exact unless one has exited, and
@@ -53,6 +65,8 @@ pub(super) struct MeteredWindow {
     pub(super) node_cpu: Vec<f64>,
     /// The CPU seconds of this process.
     pub(super) generator_cpu: f64,
+    /// Whether any node sealed a journal segment.
+    pub(super) has_sealed: bool,
 }
 
 /// Runs a load and measures its duration and CPU time.
@@ -66,12 +80,21 @@ pub(super) fn meter_load(
     let result = load()?;
     let seconds = started.elapsed().as_secs_f64();
     let generator_cpu = process_cpu().saturating_sub(generator_before).as_secs_f64();
-    let node_cpu = sample()
-        .iter()
-        .zip(&before)
-        .map(|(after, before)| after.cpu_time_since(before).as_secs_f64())
-        .collect();
-    Ok(MeteredWindow { result, seconds, node_cpu, generator_cpu })
+    let after = sample();
+    let has_sealed = after.iter().zip(&before).any(|(after, before)| after.sealing_ns > before.sealing_ns);
+    let node_cpu =
+        after.iter().zip(&before).map(|(after, before)| after.cpu_time_since(before).as_secs_f64()).collect();
+    Ok(MeteredWindow { result, seconds, node_cpu, generator_cpu, has_sealed })
+}
+
+/// Waits until no node has sealed for [`INDEXING_INTERVAL`], so that the secondary indexes have caught up too.
+pub(super) fn wait_until_sealed(cluster: &ScaleCluster) -> LoadResult<()> {
+    let wait = || {
+        std::thread::sleep(INDEXING_INTERVAL);
+        Ok(PacedResult::default())
+    };
+    while meter_load(cluster, wait)?.has_sealed {}
+    Ok(())
 }
 
 /// Returns each node's bytes sent, frames sent and log flushes since it started.
@@ -113,6 +136,7 @@ mod tests {
     fn cpu_time_of_exited_threads_is_counted() {
         let sample = |total_ms, threads: &[(&str, u64)]| CpuSample {
             total: Duration::from_millis(total_ms),
+            sealing_ns: 0,
             threads: threads.iter().map(|(id, ms)| (OsString::from(id), ms * 1_000_000)).collect(),
         };
         let before = sample(100, &[("1", 60), ("2", 43)]);

@@ -13,6 +13,7 @@ use crate::target::Target as _;
 use crate::workload::{
     AMOUNT_MAX, CNY_LEDGER, WorkloadRng, fill_account, fill_transfer, initial_shard, uuid_v7,
 };
+use fen_book::CHUNK_RECORDS;
 use fen_ledger::{Account, AccountId, Amount, Code, EVENTS_MAX, Transfer, TransferId};
 use std::collections::BTreeMap;
 
@@ -138,6 +139,19 @@ impl<'a> ShardLoad<'a> {
         };
         let amount = 1 + self.random.next_below(AMOUNT_MAX);
         self.build_tallied_transfer((shard, payer), credit, amount)
+    }
+
+    /// Fills one journal segment on every shard. From then on, new ids are checked against sealed history and the
+    /// scrubber runs, as in production. Otherwise those costs would start in the middle of a measurement.
+    pub(super) fn fill_first_segment(&mut self) -> LoadResult<()> {
+        for _ in 0..CHUNK_RECORDS.div_ceil(EVENTS_MAX) {
+            self.send(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
+                let transfers =
+                    (0..EVENTS_MAX).map(|_| load.random_transfer(ScaleWorkload::Transfers, shard));
+                ShardCommand::Transfers(transfers.collect())
+            })?;
+        }
+        Ok(())
     }
 
     /// Sends one window of a transfer workload.

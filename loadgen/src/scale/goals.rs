@@ -70,7 +70,7 @@ pub(super) fn finalize_scale_report(plan: &ScalePlan, report: &mut ScaleReport) 
     for run in &report.runs {
         if let Some((cross_shard, local)) = run.accounting.as_ref().zip(run.local_accounting.as_ref()) {
             let name = format!("CPU of a cross-shard transfer against a local one, {} nodes", run.nodes);
-            let cost = positive_ratio(cross_shard.sustained_cpu_us(), local.sustained_cpu_us());
+            let cost = positive_ratio(cross_shard.sustained_mean_cpu_us(), local.sustained_mean_cpu_us());
             report.goals.push(evaluate_goal(name, cost, GoalBound::AtMost, CROSS_SHARD_COST_MAX));
         }
     }

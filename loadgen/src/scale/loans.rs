@@ -20,13 +20,17 @@ use crate::payment_file::FileSubmission;
 use crate::scenario::lending::{business_date, close_days};
 use crate::target::Target as _;
 use fen_api::Network;
+use fen_book::batches::BatchFile;
 use fen_book::loan::order::{LoanAction, LoanId, LoanOrder, Opening};
 use fen_book::loan::product::SpecifiedTerms;
+use fen_connection::Connection;
 use fen_ledger::{AccountId, Amount, EVENTS_MAX, LoanCommand};
 use fen_payments::ledger::ConnectedLedger;
 use fen_payments::values::{format_decimal, format_id};
-use fen_terms::{Period, PeriodUnit};
+use fen_terms::{Day, Period, PeriodUnit};
 use std::fmt::Write as _;
+use std::path::PathBuf;
+use std::thread::ScopedJoinHandle;
 
 /// Each borrower's opening balance, from which the interest is paid, in fen.
 const OPENING_BALANCE: u64 = 1_000_000_000;
@@ -118,14 +122,28 @@ fn close_day(load: &mut ShardLoad<'_>) -> LoadResult<()> {
 /// the latencies are theirs.
 pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResult<PacedResult> {
     let mut batches: Vec<Vec<Vec<ShortLoan>>> = vec![Vec::new(); load.accounts.len()];
-    let disbursed =
-        load.send(schedule.with_commands(schedule.commands.div_ceil(3)), &mut |load, shard, _| {
+    let first_day = schedule.with_commands(schedule.commands.div_ceil(3));
+    let items = (u64::from(first_day.commands) * u64::from(load.batch)).div_ceil(2);
+    let files = (0..load.accounts.len()).map(|shard| write_file(load, shard, items));
+    let files = files.collect::<LoadResult<Vec<ShardFile>>>()?;
+    let (disbursed, validated) = std::thread::scope(|scope| {
+        // Validation is work for the clients, which share one CPU here. The nodes must not be idle meanwhile.
+        let validation =
+            scope.spawn(|| files.iter().map(ShardFile::validate).collect::<LoadResult<Vec<_>>>());
+        let disbursed = load.send(first_day, &mut |load, shard, _| {
             let loans: Vec<ShortLoan> = (0..load.batch).map(|_| new_loan(load, shard)).collect();
             let orders = loans.iter().map(|loan| loan.build_disbursement(load.today)).collect();
             batches[shard].push(loans);
             ShardCommand::Loans(LoanCommand::Orders(orders))
-        })?;
-    let file_items = send_files(load, (u64::from(disbursed.commands) * u64::from(load.batch)).div_ceil(2))?;
+        });
+        (disbursed, join_client_thread(validation))
+    });
+    let (disbursed, file_items) = (disbursed?, items * files.len() as u64);
+    let accepted = execute_files(&files, validated?)?;
+    if accepted < file_items {
+        *load.failures.entry("a rejection in a payment file".to_owned()).or_default() +=
+            file_items - accepted;
+    }
     close_day(load)?;
     let mut repayments = 0;
     let mut result =
@@ -153,44 +171,68 @@ pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResu
     Ok(result)
 }
 
-/// Processes a file of `items` disbursements for each shard, concurrently, through that shard's leader. Returns
-/// the total number of items.
-fn send_files(load: &mut ShardLoad<'_>, items: u64) -> LoadResult<u64> {
-    let (cluster, today) = (load.cluster, day_from_march_offset(load.today));
-    let rules = &format!("[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT_ID}\"\n");
-    let mut files = Vec::new();
-    for shard in 0..load.accounts.len() {
-        let mut text = "id,credit_account,loan_id,amount,periods,daily_rate\n".to_owned();
-        for _ in 0..items {
-            let ShortLoan { id, account, terms: BorrowerLoanTerms { principal, periods, daily_rate } } =
-                new_loan(load, shard);
-            let (account, loan) = (format_id(account.get()), format_id(id));
-            let (number, amount) = (load.sequence, format_decimal(u128::from(principal), 2));
-            let _infallible =
-                writeln!(text, "P-{number},{account},{loan},{amount},{periods},0.0{daily_rate}");
-        }
-        let name = format!("file-{}-{shard}", load.today);
-        let path = cluster.data_directory().join(format!("{name}.csv"));
-        std::fs::write(&path, text).map_err(|error| LoadError::File { path: path.clone(), error })?;
-        // A new client, because it may follow the file registry to the leader of the cluster directory.
-        let network = Network::on(cluster.admin.runtime_handle(), cluster.connect(shard)?).in_order();
-        files.push((name, path, cluster.data_directory().join(format!("files-{shard}")), network));
+/// One shard's payment file, and a client for that shard's leader.
+struct ShardFile {
+    name: String,
+    path: PathBuf,
+    store: PathBuf,
+    rules: String,
+    today: Day,
+    network: Network,
+}
+
+impl ShardFile {
+    fn submission(&self) -> FileSubmission<'_> {
+        let Self { name, path, store, rules, today, .. } = self;
+        FileSubmission { path, name, rules, today: *today, store }
     }
-    let accepted = std::thread::scope(|scope| {
-        let threads: Vec<_> = (files.iter())
-            .map(|(name, path, store, network)| {
-                let file = FileSubmission { path, name, rules, today, store };
-                let connection: &dyn fen_connection::Connection = network;
-                scope.spawn(move || file.process_file(&ConnectedLedger(connection), &|_| ()))
+
+    fn ledger(&self) -> ConnectedLedger<&dyn Connection> {
+        ConnectedLedger(&self.network)
+    }
+
+    fn validate(&self) -> LoadResult<BatchFile> {
+        self.submission().validate(&self.ledger())
+    }
+}
+
+/// Writes a file of `items` disbursements to the borrowers of a shard.
+fn write_file(load: &mut ShardLoad<'_>, shard: usize, items: u64) -> LoadResult<ShardFile> {
+    let mut text = "id,credit_account,loan_id,amount,periods,daily_rate\n".to_owned();
+    for _ in 0..items {
+        let ShortLoan { id, account, terms: BorrowerLoanTerms { principal, periods, daily_rate } } =
+            new_loan(load, shard);
+        let (account, loan) = (format_id(account.get()), format_id(id));
+        let (number, amount) = (load.sequence, format_decimal(u128::from(principal), 2));
+        let _infallible = writeln!(text, "P-{number},{account},{loan},{amount},{periods},0.0{daily_rate}");
+    }
+    let (cluster, name) = (load.cluster, format!("file-{}-{shard}", load.today));
+    let path = cluster.data_directory().join(format!("{name}.csv"));
+    std::fs::write(&path, text).map_err(|error| LoadError::File { path: path.clone(), error })?;
+    Ok(ShardFile {
+        name,
+        path,
+        store: cluster.data_directory().join(format!("files-{shard}")),
+        rules: format!("[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT_ID}\"\n"),
+        today: day_from_march_offset(load.today),
+        // A new client, because it may follow the file registry to the leader of the cluster directory.
+        network: Network::on(cluster.admin.runtime_handle(), cluster.connect(shard)?)
+            .with_sequential_commands(),
+    })
+}
+
+/// Executes the files concurrently, and returns the number of accepted items.
+fn execute_files(files: &[ShardFile], validated: Vec<BatchFile>) -> LoadResult<u64> {
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = (files.iter().zip(validated))
+            .map(|(file, validated)| {
+                scope.spawn(move || Ok(file.submission().execute(&file.ledger(), validated, &|_| ())?.taken))
             })
             .collect();
-        let panicked = |_| LoadError::Process("a client thread panicked".to_owned());
-        let results = threads.into_iter().map(|thread| Ok(thread.join().map_err(panicked)??.progress.taken));
-        results.sum::<LoadResult<u64>>()
-    })?;
-    let total = items * files.len() as u64;
-    if accepted < total {
-        *load.failures.entry("a rejection in a payment file".to_owned()).or_default() += total - accepted;
-    }
-    Ok(total)
+        threads.into_iter().map(join_client_thread).sum()
+    })
+}
+
+fn join_client_thread<T>(thread: ScopedJoinHandle<'_, LoadResult<T>>) -> LoadResult<T> {
+    thread.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()))?
 }

@@ -15,6 +15,9 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+/// The longest pause between two rounds of bulk transfers.
+const BULK_WAIT_MAX: Duration = Duration::from_millis(1_024);
+
 /// A command for one shard.
 pub(super) enum ShardCommand {
     Accounts(Vec<Account>),
@@ -31,6 +34,8 @@ pub(super) struct SendSchedule {
     pub(super) commands: u32,
     /// The number of commands in flight per shard at which sending is abandoned.
     backlog_max: u32,
+    /// How long a command may wait for others without that being a backlog.
+    wait_allowed: Duration,
 }
 
 impl SendSchedule {
@@ -46,17 +51,23 @@ impl SendSchedule {
             interval,
             commands: intervals(duration),
             backlog_max: intervals(2 * latency_max).saturating_add(2),
+            wait_allowed: Duration::ZERO,
         }
     }
 
     /// Schedules one command per shard, all at once.
     pub(super) const fn one_command_per_shard() -> Self {
-        Self { interval: Duration::ZERO, commands: 1, backlog_max: u32::MAX }
+        Self { interval: Duration::ZERO, commands: 1, backlog_max: u32::MAX, wait_allowed: Duration::ZERO }
     }
 
     /// Returns the same schedule with another number of commands.
     pub(super) const fn with_commands(self, commands: u32) -> Self {
         Self { commands, ..self }
+    }
+
+    /// Returns the same schedule for transfers with bulk priority.
+    pub(super) const fn with_bulk_wait(self) -> Self {
+        Self { wait_allowed: BULK_WAIT_MAX, ..self }
     }
 }
 
@@ -67,7 +78,8 @@ pub(super) struct PacedResult {
     pub(super) commands: u32,
     /// Whether sending stopped early because of the backlog.
     pub(super) was_abandoned: bool,
-    /// Whether the last response came more than a tenth of the schedule's length after its end.
+    /// Whether the last response came more than a tenth of the schedule's length after its end, apart from the time
+    /// for which bulk transfers wait by design.
     pub(super) fell_behind: bool,
     /// The number of operations on all shards.
     pub(super) operations: u64,
@@ -128,7 +140,7 @@ pub(super) fn send(
             result.record_completion(joined)?;
         }
         let length = schedule.interval * result.commands;
-        result.fell_behind = start.elapsed() > length + length / 10;
+        result.fell_behind = start.elapsed() > length + length / 10 + schedule.wait_allowed;
         tokio::time::sleep_until(start + length).await;
         Ok(result)
     })

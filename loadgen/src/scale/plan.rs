@@ -70,9 +70,9 @@ pub struct ScalePlan {
     pub accounts: u64,
     /// The number of operations per command.
     pub batch: u32,
-    /// Commands per second and shard: the higher accounting rate, and the first rate of the capped search.
+    /// Commands per second and shard: the higher accounting rate, from which the other rates are derived.
     pub rate: f64,
-    /// The length of each measurement window.
+    /// The time at each accounting rate, and the length of a capped trial.
     pub duration: Duration,
     /// Each node's quota in a capped run, as a percentage of one CPU.
     pub quota_percent: u32,
@@ -100,7 +100,11 @@ impl ScalePlan {
             method: ScaleMethod::Both,
             accounts: 10_000,
             batch: 1_000,
-            rate: if workload == ScaleWorkload::Transfers { 4.0 } else { 1.0 },
+            rate: match workload {
+                ScaleWorkload::Transfers => 4.0,
+                ScaleWorkload::CrossShard => 3.0,
+                ScaleWorkload::Loans | ScaleWorkload::HotMerchant => 1.0,
+            },
             duration: Duration::from_secs(24),
             quota_percent: (available_cpu_count() * NODES_CPU_BUDGET_PERCENT / largest)
                 .clamp(1, DEFAULT_QUOTA_PERCENT_MAX),
@@ -110,6 +114,16 @@ impl ScalePlan {
             seed: 42,
             data: None,
         }
+    }
+
+    /// Returns the lower rate of the accounting method.
+    pub(super) fn lower_rate(&self) -> f64 {
+        self.rate / 4.0
+    }
+
+    /// Returns the first rate of the capped search.
+    pub(super) fn first_capped_rate(&self) -> f64 {
+        if self.workload == ScaleWorkload::CrossShard { self.lower_rate() } else { self.rate }
     }
 
     /// Validates that every parameter is in range.

@@ -93,11 +93,11 @@ pub struct NodeCost {
     pub mean_cpu_us: f64,
     /// The highest idle cost of any node, as a percentage of one CPU.
     pub idle_cpu_percent_max: f64,
-    /// The windows at the lower and the higher rate.
+    /// The windows at the lower and the higher rate. In a cross-shard run, the lower rate is zero.
     pub rates: [FixedRateWindow; 2],
 }
 
-/// One window of the accounting method.
+/// The windows of the accounting method at one rate.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct FixedRateWindow {
     /// The number of operations on all shards.
@@ -200,7 +200,16 @@ impl ScaleReport {
 impl NodeCost {
     /// Returns the CPU time per operation, or zero if an overload has distorted it.
     pub(super) fn sustained_cpu_us(&self) -> f64 {
-        if self.rates.iter().any(|rate| rate.overloaded) { 0.0 } else { self.cpu_us }
+        if self.was_overloaded() { 0.0 } else { self.cpu_us }
+    }
+
+    /// Like [`Self::sustained_cpu_us`], for the mean of all nodes.
+    pub(super) fn sustained_mean_cpu_us(&self) -> f64 {
+        if self.was_overloaded() { 0.0 } else { self.mean_cpu_us }
+    }
+
+    fn was_overloaded(&self) -> bool {
+        self.rates.iter().any(|rate| rate.overloaded)
     }
 }
 

@@ -127,7 +127,7 @@ pub(super) fn run(
         Deployment::InProcess(ledger, _) => ledger,
         Deployment::Nodes { cluster, .. } | Deployment::External { cluster, .. } => {
             let client = cluster.next_client().clone();
-            network = Network::reach(1, || Ok::<_, LoadError>(client.clone()))?.in_order();
+            network = Network::reach(1, || Ok::<_, LoadError>(client.clone()))?.with_sequential_commands();
             &network
         }
     };

@@ -62,7 +62,7 @@ shenzhen     a month of a city: a salary day, evenings of shopping, 900,000 loan
 receivables  assign parts of the receivables on 1,000 buyers
 decisions    decide loans by a model of 1,200 features and 300 trees, and disburse each in the same call
 scale        the same load per shard on clusters of --nodes processes, one shard each; --accounts and --rate
-             are per shard, and --duration is the length of each measurement
+             are per shard, and --duration is the time spent at each rate
 overload     offer a leader three times its capacity, in commands of --batch transfers (100), for --duration (10)
 aging        years of a microloan bank with a constant open portfolio: memory, throughput and restart time per year
 compare      compare two reports

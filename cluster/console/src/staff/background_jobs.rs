@@ -78,7 +78,7 @@ pub(super) fn lock_file_registration() -> MutexGuard<'static, ()> {
 /// Returns a connection for jobs of many commands, each of which completes before the next starts.
 fn sequential_connection(session: &Session) -> Arc<dyn Connection> {
     match &session.cluster {
-        Some(client) => Arc::new(Network::on(Handle::current(), client.clone()).in_order()),
+        Some(client) => Arc::new(Network::on(Handle::current(), client.clone()).with_sequential_commands()),
         None => session.books.clone(),
     }
 }

@@ -270,7 +270,9 @@ impl UserWorkflows {
     fn execute(&self, entry: &BatchEntry) -> Result<BatchEntry, ServiceError> {
         let directory = self.directory()?;
         let connection: Arc<dyn Connection> = match &self.user.cluster {
-            Some(client) => Arc::new(Network::on(Handle::current(), client.clone()).in_order()),
+            Some(client) => {
+                Arc::new(Network::on(Handle::current(), client.clone()).with_sequential_commands())
+            }
             None => self.user.books.clone(),
         };
         let executed = run_at_low_priority(|| {

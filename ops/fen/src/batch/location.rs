@@ -108,7 +108,7 @@ impl PaymentFilesLocation {
         let books: Arc<dyn Connection> = match self.at.location() {
             crate::books::LedgerLocation::Directory(data) => Arc::new(open(data)?),
             crate::books::LedgerLocation::Cluster(connect) => {
-                Arc::new(connect_for_long_job(&connect)?.in_order())
+                Arc::new(connect_for_long_job(&connect)?.with_sequential_commands())
             }
         };
         let default_bank = LedgerWithPaymentFiles::with_default_directory(books, self.at.data_directory());
