@@ -12,7 +12,7 @@ use crate::error::ServeError;
 use fen_book::agreement::command::AgreementOrder;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::customer::CustomerState;
-use fen_book::home::{Home, home};
+use fen_book::home::home;
 use fen_book::receivables::order::{ReceivableAction, ReceivableOrder};
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
 use fen_book::{AccountId, Behaviour, CreateTransferStatus as Status, TransferId};
@@ -97,10 +97,7 @@ impl Gateway {
         if directory.shards.len() < 2 {
             return Ok(rejections);
         }
-        let shard = |account| match home(account) {
-            Home::Slot(slot) => directory.shard_of_slot(slot),
-            Home::Everywhere | Home::Inherited => None,
-        };
+        let shard = |account| directory.shard_of_slot(home(account).slot()?);
         let claims = || {
             let claims = operations.iter().enumerate();
             claims.filter_map(|(index, operation)| {

@@ -17,7 +17,7 @@ use data_encoding::HEXLOWER;
 use fen_access::Operation;
 use fen_api::{records, wire};
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::home::{self, Home};
+use fen_book::home;
 use fen_book::loan::bank_days::calendar_day;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::{Role, control_account};
@@ -260,10 +260,8 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         let call = &call.with_leader_only_reads();
-        let account_shard = |order: &LoanOrder| match home::home(order.act.account()?) {
-            Home::Slot(slot) => directory.shard_of_slot(slot),
-            Home::Everywhere | Home::Inherited => None,
-        };
+        let account_shard =
+            |order: &LoanOrder| directory.shard_of_slot(home::home(order.act.account()?).slot()?);
         let with_loan = orders.iter().filter(|order| order.loan_id != 0);
         // A new loan is on no shard yet, so give no hint: only the id's home shard can confirm that it is unused.
         let wanted = |order: &LoanOrder| {

@@ -44,10 +44,7 @@ impl OwningCustomer {
 
     /// Returns the customer's slot, or `None` for the bank.
     pub(crate) fn slot(self) -> Option<Slot> {
-        match home(AccountId::new(u128::from(self.0))) {
-            Home::Slot(slot) => Some(slot),
-            Home::Everywhere | Home::Inherited => None,
-        }
+        home(AccountId::new(u128::from(self.0))).slot()
     }
 
     /// Returns whether no split can separate the two owners.
