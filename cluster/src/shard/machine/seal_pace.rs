@@ -12,15 +12,15 @@ const PACED_FILL_TIME_MIN: Duration = Duration::from_secs(1);
 /// The pauses for one chunk add up to its fill time divided by this.
 const FILL_TIME_DIVISOR: u32 = 2;
 const TOTAL_PAUSE_MAX: Duration = Duration::from_secs(8);
-/// A segment has 256 blocks.
-const BLOCKS_PER_PAUSE: u32 = 8;
-const PAUSES_PER_CHUNK: u32 = 256 / BLOCKS_PER_PAUSE;
+/// The number of pauses for a typical chunk: 32 while it is encoded, and the rest while it is hashed, written and
+/// indexed. A larger segment's further writes are not paced.
+const PAUSES_PER_CHUNK: u32 = 50;
 
 /// The pauses during the sealing of one chunk.
 #[derive(Default)]
 pub(super) struct SealPace {
     pause: Duration,
-    blocks: u32,
+    pauses_left: u32,
 }
 
 impl SealPace {
@@ -29,17 +29,15 @@ impl SealPace {
         if fill_time < PACED_FILL_TIME_MIN {
             return Self::default();
         }
-        Self { pause: (fill_time / FILL_TIME_DIVISOR).min(TOTAL_PAUSE_MAX) / PAUSES_PER_CHUNK, blocks: 0 }
+        let pause = (fill_time / FILL_TIME_DIVISOR).min(TOTAL_PAUSE_MAX) / PAUSES_PER_CHUNK;
+        Self { pause, pauses_left: PAUSES_PER_CHUNK }
     }
 
-    /// Pauses if it is time to. A message on `hurry`, or the loss of its sender, ends all pauses for this chunk.
-    pub(super) fn after_block(&mut self, hurry: &Receiver<()>) {
-        self.blocks += 1;
-        if !self.pause.is_zero()
-            && self.blocks.is_multiple_of(BLOCKS_PER_PAUSE)
-            && hurry.recv_timeout(self.pause) != Err(RecvTimeoutError::Timeout)
-        {
-            self.pause = Duration::ZERO;
+    /// Pauses once. A message on `hurry`, or the loss of its sender, ends all pauses for this chunk.
+    pub(super) fn pause(&mut self, hurry: &Receiver<()>) {
+        if self.pauses_left > 0 {
+            let is_hurried = hurry.recv_timeout(self.pause) != Err(RecvTimeoutError::Timeout);
+            self.pauses_left = if is_hurried { 0 } else { self.pauses_left - 1 };
         }
     }
 }
@@ -60,15 +58,15 @@ mod tests {
     #[test]
     fn a_request_to_hurry_or_a_shutdown_ends_the_pauses() {
         let (sender, hurry) = bounded(1);
-        let pause_after_some_blocks = || {
-            let mut pace = SealPace::for_fill_time(Duration::from_mins(1));
-            (0..BLOCKS_PER_PAUSE).for_each(|_| pace.after_block(&hurry));
-            pace.pause
+        let pauses_left_after_one = || {
+            let mut pace = SealPace::for_fill_time(PACED_FILL_TIME_MIN);
+            pace.pause(&hurry);
+            pace.pauses_left
         };
-        assert!(!pause_after_some_blocks().is_zero());
+        assert_eq!(pauses_left_after_one(), PAUSES_PER_CHUNK - 1);
         sender.send(()).unwrap();
-        assert!(pause_after_some_blocks().is_zero());
+        assert_eq!(pauses_left_after_one(), 0);
         drop(sender);
-        assert!(pause_after_some_blocks().is_zero());
+        assert_eq!(pauses_left_after_one(), 0);
     }
 }

@@ -70,7 +70,7 @@ impl ChunkSealer {
         let work = move |(chunk, mut pace): (Arc<Chunk>, SealPace)| {
             let number = chunk.number;
             let result = disk_space.retry_while_full(JournalError::is_full, || {
-                seal(&journal, &chunk, &mut || pace.after_block(&hurry_receiver))
+                seal(&journal, &chunk, &mut || pace.pause(&hurry_receiver))
             });
             let result = match result {
                 Some(result) => result.map(|()| number).map_err(SealError::Journal),

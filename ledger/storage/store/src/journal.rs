@@ -54,6 +54,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 pub use files::OPEN_SEGMENTS_MAX;
 
+/// The number of records whose encoding takes about as long as one write of a segment's file.
+const RECORDS_PER_SEAL_PAUSE: u32 = 2_048;
+
 /// A record and its position.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FoundRecord {
@@ -244,7 +247,8 @@ impl Journal {
         self.seal_with_pauses(chunk, account_ids, &mut || {})
     }
 
-    /// Like [`Journal::seal`], and calls `pause` after encoding each block, so that the caller can pace the work.
+    /// Like [`Journal::seal`], and calls `pause` about 50 times, after similar amounts of work, so that the caller
+    /// can pace it.
     pub fn seal_with_pauses(
         &self,
         chunk: &Chunk,
@@ -258,8 +262,11 @@ impl Journal {
         let mut entries = SegmentEntries::for_segment(chunk.number);
         let bytes = encode_and_visit(chunk, account_ids, &mut |first, records| {
             entries.add_block(first, records, other_runs);
-            pause();
+            if first.is_multiple_of(RECORDS_PER_SEAL_PAUSE) {
+                pause();
+            }
         });
+        pause();
         let hash = SegmentHash::compute(&bytes);
         match view.segments.get(u32_to_usize(chunk.number)) {
             Some(Ok(segment_meta)) if segment_meta.hash == hash => return Ok(hash),
@@ -275,7 +282,8 @@ impl Journal {
             }
             None => {}
         }
-        let segment_meta = self.write_segment(&view, chunk.number, &hash, &bytes)?;
+        let segment_meta = self.write_segment(&view, chunk.number, &hash, &bytes, pause)?;
+        pause();
         let run = self.files.write_segment_run(chunk.number, entries)?;
         self.publish_snapshot(|sealed| {
             sealed.segments.push(Ok(Arc::new(segment_meta)));
@@ -290,11 +298,12 @@ impl Journal {
         number: u32,
         hash: &SegmentHash,
         bytes: &[u8],
+        pause: &mut dyn FnMut(),
     ) -> Result<SegmentMeta, JournalError> {
         if u32_to_usize(number) > view.segments.len() {
             return Err(JournalError::OutOfOrder { number, reason: "the previous segment is not sealed" });
         }
-        self.files.write_segment(number, hash, bytes)?;
+        self.files.write_segment(number, hash, bytes, pause)?;
         self.open.evict(number);
         let segment = self.files.open_segment(number, hash)?;
         Ok(SegmentMeta { hash: *hash, zone: segment.zone_map().clone() })
@@ -331,7 +340,7 @@ impl Journal {
                 Some(Err(error)) if !error.is_repairable() => return Err(error.clone()),
                 Some(Ok(_) | Err(_)) | None => {}
             }
-            let segment_meta = self.write_segment(&view, number, hash, bytes).map(Arc::new)?;
+            let segment_meta = self.write_segment(&view, number, hash, bytes, &mut || {}).map(Arc::new)?;
             self.publish_snapshot(|sealed| match sealed.segments.get_mut(u32_to_usize(number)) {
                 Some(entry) => *entry = Ok(segment_meta),
                 None => sealed.segments.push(Ok(segment_meta)),

@@ -183,13 +183,21 @@ impl JournalFiles {
         self.disk.sync_dir(&self.directory).map_err(error)
     }
 
+    /// Writes a segment, and calls `pause` before each disk write.
     pub(super) fn write_segment(
         &self,
         number: u32,
         hash: &SegmentHash,
         bytes: &[u8],
+        pause: &mut dyn FnMut(),
     ) -> Result<(), JournalError> {
-        self.write(&file_name(number, hash), |write| write(bytes)).map(drop)
+        self.write(&file_name(number, hash), |write| {
+            bytes.chunks(WRITE_CHUNK_BYTES).try_for_each(|chunk| {
+                pause();
+                write(chunk)
+            })
+        })
+        .map(drop)
     }
 
     pub(super) fn write_segment_run(
