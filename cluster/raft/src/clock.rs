@@ -5,13 +5,15 @@
 //! heartbeats and elections: a leader needs only heartbeats, and no election is due while a leader is in
 //! contact. A node with idle groups therefore uses almost no CPU. All groups on a node send their heartbeats
 //! at the same instants, and groups without traffic delegate them to the node ([`IdleGroups`]).
+//! A busy group omits a heartbeat if all its followers have just acknowledged other requests.
 //!
 //! Learners hold no elections, so they need no ticks and get no coalesced heartbeats. Every node is a learner of the
 //! cluster directory, whose leader would otherwise exchange messages with all nodes at the heartbeat rate.
 //!
 //! **Invariants.** Ticks resume before the earliest time at which the library would start an election, so no
 //! election is later than with continuous ticks. The library makes that decision using its own timers. A
-//! leader that gets no response from a quorum periodically suspends its heartbeats.
+//! leader that gets no response from a quorum periodically suspends its heartbeats. Omitting heartbeats leaves no
+//! follower without contact for longer than a group without writes does.
 
 use crate::adapter::StateMachineAdapter;
 use crate::context::RaftTiming;
@@ -100,7 +102,9 @@ impl HeartbeatTimer {
                     (written_at, awake_since) = (Instant::now(), None);
                     continue;
                 }
-                if !self.send_heartbeat(*awake_since.get_or_insert_with(Instant::now)).await {
+                // Shorter than the interval, so that the previous heartbeat does not count as a recent request.
+                let ack_age_max = idle_interval.saturating_sub(schedule.interval) * 4 / 5;
+                if !self.send_heartbeat(*awake_since.get_or_insert_with(Instant::now), ack_age_max).await {
                     return;
                 }
             } else {
@@ -126,15 +130,19 @@ impl HeartbeatTimer {
         }
     }
 
-    /// Sends a heartbeat unless this leader is in a quiet period. Returns whether the Raft instance is still
-    /// running.
-    async fn send_heartbeat(&self, awake_since: Instant) -> bool {
+    /// Sends a heartbeat, unless this leader is in a quiet period or every follower has acknowledged a request that
+    /// was sent within `ack_age_max`. Returns whether the Raft instance is still running.
+    async fn send_heartbeat(&self, awake_since: Instant, ack_age_max: Duration) -> bool {
         let (lease, active_interval) =
             (self.leader_contact.lease, Duration::from_millis(self.timing.heartbeat_ms));
         let metrics = self.raft.metrics();
-        let (can_respond_without_waiting, since_ack) = {
+        let (can_respond_without_waiting, since_ack, is_recently_acked) = {
             let metrics = metrics.borrow_watched();
-            (can_respond_without_waiting(&metrics, lease), time_since_quorum_ack(&metrics))
+            (
+                can_respond_without_waiting(&metrics, lease),
+                time_since_quorum_ack(&metrics),
+                is_acked_by_all_within(&metrics, ack_age_max),
+            )
         };
         if can_respond_without_waiting || awake_since.elapsed() >= lease {
             self.activity.finish_waking();
@@ -143,7 +151,8 @@ impl HeartbeatTimer {
         let should_pause_heartbeats =
             lease::should_pause_heartbeats(since_ack, lease, 2 * lease + active_interval);
         self.activity.set_heartbeats_paused(should_pause_heartbeats);
-        should_pause_heartbeats || self.raft.trigger().heartbeat().await.is_ok()
+        let is_redundant = !self.activity.take_deferred_commit() && is_recently_acked;
+        should_pause_heartbeats || is_redundant || self.raft.trigger().heartbeat().await.is_ok()
     }
 
     /// Returns the idle state for the other voters to confirm, and their links, if they all have the complete
@@ -227,6 +236,14 @@ fn time_since_quorum_ack(metrics: &RaftMetrics<RaftTypes>) -> Option<Duration> {
         return Some(Duration::ZERO);
     }
     metrics.last_quorum_acked.as_ref().map(|at| at.elapsed())
+}
+
+/// Returns whether every other replica has acknowledged a request that was sent less than `age_max` ago.
+fn is_acked_by_all_within(metrics: &RaftMetrics<RaftTypes>, age_max: Duration) -> bool {
+    metrics.heartbeat.as_ref().is_some_and(|acks| {
+        let mut others = acks.iter().filter(|(node, _)| **node != metrics.id);
+        others.all(|(_, sent_at)| sent_at.as_ref().is_some_and(|sent_at| sent_at.elapsed() < age_max))
+    })
 }
 
 /// Returns whether the library would accept or reject a request immediately. A leader first waits for an

@@ -5,26 +5,41 @@
 //! omitted for *deferrable* entries, whose commit the follower learns with the next heartbeat or other entry instead.
 //! It then applies them together, which is cheaper than waking its state machine for each. Any other notice waits
 //! for [`COMMIT_NOTIFICATION_DELAY`], and is omitted if the next entry carries its commit index in the meantime.
+//! After a large entry it waits for [`LARGE_ENTRY_NOTIFICATION_DELAY`], because the batch job that sent it usually
+//! sends more. Heartbeats carry the commit index too, so the follower rarely waits that long.
 //!
 //! Every node is a replica of the cluster directory, most as learners, which no commit waits for. After deferrable
 //! entries, a stream to such a learner pauses for [`DIRECTORY_LEARNER_PAUSE`], so that the next ones share a request.
 //! Otherwise the leader would send each entry to each node separately. A pause can delay any entry, on learners only.
 //!
 //! **Invariants.** Omitting a notice delays only when a follower applies an entry, by at most one heartbeat
-//! interval. The commit of every other entry is announced within that delay. A stream that has carried no entry loses no
+//! interval. The commit of every other entry is announced within those delays. A stream that has carried no entry loses no
 //! request, because the library probes a follower's log with such streams and needs their responses.
 
-use crate::types::EntryBatch;
+use crate::types::{EntryBatch, GroupId};
 use std::time::Duration;
 
 /// How long a notice waits for the next entry. Clients get their responses from the leader and do not wait for it.
-pub(crate) const COMMIT_NOTIFICATION_DELAY: Duration = Duration::from_millis(2);
+const COMMIT_NOTIFICATION_DELAY: Duration = Duration::from_millis(2);
+
+/// The same after an entry of a shard with at least [`LARGE_ENTRY_BYTES`].
+const LARGE_ENTRY_NOTIFICATION_DELAY: Duration = Duration::from_millis(100);
+const LARGE_ENTRY_BYTES: usize = 4 << 10;
 
 /// See the module documentation.
 pub(crate) const DIRECTORY_LEARNER_PAUSE: Duration = Duration::from_millis(200);
 
 /// Returns whether followers may learn of an entry's commit with the next heartbeat.
 pub type DeferCommitNotificationFn = fn(&EntryBatch) -> bool;
+
+/// Returns how long a notice waits for the next entry, if the last one had this size.
+pub(crate) fn commit_notification_delay(group: GroupId, last_entry_bytes: usize) -> Duration {
+    if group != GroupId::DIRECTORY && last_entry_bytes >= LARGE_ENTRY_BYTES {
+        LARGE_ENTRY_NOTIFICATION_DELAY
+    } else {
+        COMMIT_NOTIFICATION_DELAY
+    }
+}
 
 /// The state of one append stream. See the module documentation.
 #[derive(Default)]
@@ -112,6 +127,13 @@ mod tests {
         assert!(notices.announce_commit_if_due(Some(7)));
         assert!(!notices.announce_commit_if_due(Some(8)));
         assert!(!append(&mut notices, 9, true, 8));
+    }
+
+    #[test]
+    fn only_large_entries_of_shards_delay_their_notice_for_long() {
+        let delay_ms = |(group, bytes)| commit_notification_delay(group, bytes).as_millis();
+        let entries = [(GroupId(1), 4_095), (GroupId(1), 4_096), (GroupId::DIRECTORY, 4_096)];
+        assert_eq!(entries.map(delay_ms), [2, 100, 2]);
     }
 
     #[test]

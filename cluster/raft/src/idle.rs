@@ -45,6 +45,7 @@ pub(crate) struct HeartbeatActivity(Arc<ActivityState>);
 struct ActivityState {
     state: watch::Sender<HeartbeatSource>,
     should_pause_heartbeats: AtomicBool,
+    has_deferred_commit: AtomicBool,
 }
 
 impl HeartbeatActivity {
@@ -85,6 +86,16 @@ impl HeartbeatActivity {
 
     pub(crate) fn set_heartbeats_paused(&self, should_pause_heartbeats: bool) {
         self.0.should_pause_heartbeats.store(should_pause_heartbeats, Ordering::Relaxed);
+    }
+
+    /// Records that an append stream has left a commit index to the next heartbeat.
+    pub(crate) fn defer_commit_to_heartbeat(&self) {
+        self.0.has_deferred_commit.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether a commit index was left to the next heartbeat since the last call.
+    pub(crate) fn take_deferred_commit(&self) -> bool {
+        self.0.has_deferred_commit.swap(false, Ordering::Relaxed)
     }
 
     fn try_transition(&self, from: HeartbeatSource, to: HeartbeatSource) -> bool {

@@ -4,7 +4,7 @@
 use crate::adapter::RaftSnapshot;
 use crate::codec::{self, BytesReader, BytesWriter};
 use crate::commit_notices::{
-    COMMIT_NOTIFICATION_DELAY, CommitNotificationState, DIRECTORY_LEARNER_PAUSE, DeferCommitNotificationFn,
+    CommitNotificationState, DIRECTORY_LEARNER_PAUSE, DeferCommitNotificationFn, commit_notification_delay,
 };
 use crate::executor::Executor;
 use crate::idle::HeartbeatActivity;
@@ -207,7 +207,7 @@ impl NetStreamAppend<RaftTypes> for PeerClient {
         let mut call = self.data_link.open();
         call.send_end_on_drop();
         let (window, in_flight) = mpsc::channel(IN_FLIGHT_APPENDS_MAX);
-        let log = (self.group, self.follower.clone());
+        let log = (self.group, self.follower.clone(), self.activity.clone());
         let send_task = SendTask::start(input, call.sender(), log, window, self.is_deferrable);
         let state =
             Some(ResponseStream { call, in_flight, follower: self.follower.clone(), _send_task: send_task });
@@ -268,7 +268,7 @@ impl SendTask {
     fn start<S>(
         input: S,
         sender: fen_net::CallSender,
-        (group, follower): (GroupId, FollowerContext),
+        (group, follower, activity): (GroupId, FollowerContext, HeartbeatActivity),
         window: mpsc::Sender<bool>,
         is_deferrable: DeferCommitNotificationFn,
     ) -> Self
@@ -285,6 +285,7 @@ impl SendTask {
                         .await
                         .is_ok()
             };
+            let mut last_entry_bytes = 0;
             // A notice that waits for an entry to carry its commit index, and its deadline.
             let mut delayed: Option<(AppendEntriesRequest<RaftTypes>, Instant)> = None;
             loop {
@@ -300,25 +301,30 @@ impl SendTask {
                     return;
                 };
                 for entry in &request.entries {
-                    let can_wait =
-                        matches!(&entry.payload, EntryPayload::Normal(batch) if is_deferrable(batch));
-                    notices.record_entry(entry.log_id.index, can_wait);
+                    let batch =
+                        if let EntryPayload::Normal(batch) = &entry.payload { Some(batch) } else { None };
+                    notices.record_entry(entry.log_id.index, batch.is_some_and(is_deferrable));
+                    last_entry_bytes = batch.map_or(0, |batch| batch.body.len());
                 }
                 let has_entries = !request.entries.is_empty();
                 let committed = request.leader_commit.map(|committed| committed.index);
                 if notices.announce_commit_if_due(committed) {
                     announced = request.leader_commit;
-                } else if has_entries {
-                    request.leader_commit = announced;
                 } else {
-                    // The library matches responses to requests by log position, so it misses none.
-                    continue;
+                    activity.defer_commit_to_heartbeat();
+                    if !has_entries {
+                        // The library matches responses to requests by log position, so it misses none.
+                        continue;
+                    }
+                    request.leader_commit = announced;
                 }
                 let deadline = delayed.take().map(|(_, deadline)| deadline);
                 if !has_entries && notices.has_sent_entries() {
                     delayed = Some((
                         request,
-                        deadline.unwrap_or_else(|| Instant::now() + COMMIT_NOTIFICATION_DELAY),
+                        deadline.unwrap_or_else(|| {
+                            Instant::now() + commit_notification_delay(group, last_entry_bytes)
+                        }),
                     ));
                 } else if !send(request).await {
                     return;

@@ -28,6 +28,9 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 /// With the default timing, a stall of 200 ms causes an election, and a busy machine stalls that long all the time.
 const TIMING: RaftTiming = RaftTiming { heartbeat_ms: 100, election_ms_min: 1_000, election_ms_max: 1_500 };
 
+/// The body of entries whose commit followers learn only from heartbeats.
+const DEFERRABLE_BODY: &[u8] = b"deferrable";
+
 /// Waits before a condition is checked again, without taking the CPU from the nodes.
 async fn sleep_before_next_poll() {
     tokio::time::sleep(Duration::from_millis(2)).await;
@@ -77,6 +80,9 @@ impl StateMachine for HashingStateMachine {
             self.hash = self.hash.wrapping_mul(31).wrapping_add(u64::from(*byte));
         }
         Ok(MachineResponse(Bytes::copy_from_slice(&self.count.to_le_bytes())))
+    }
+    fn commit_deferral_predicate(&self) -> fen_raft::DeferCommitNotificationFn {
+        |entry_batch| entry_batch.body == DEFERRABLE_BODY
     }
     fn checkpoint(&mut self, mark: SnapshotMetadata) -> io::Result<CheckpointProgress> {
         let bytes: Vec<u8> = [self.count.to_le_bytes(), self.hash.to_le_bytes()].concat();
@@ -306,6 +312,24 @@ async fn new_replica_installs_snapshot_and_becomes_voter() {
     nodes[2].group().wait_for_status(TIMEOUT, |status| status.leader == Some(NodeId(2))).await.unwrap();
     propose(&nodes, b"under the new leader").await;
     assert_converged(&nodes, 3_002).await;
+}
+
+/// A busy leader omits heartbeats, but not those that must carry a commit index.
+#[tokio::test(flavor = "multi_thread")]
+async fn followers_apply_deferrable_entries_under_continuous_load() {
+    let nodes = bootstrap(3).await;
+    let deadline = Instant::now() + TIMEOUT;
+    let mut count = 0;
+    for _round in 0..5 {
+        let target = count + 10;
+        for node in &nodes {
+            while node.state().await.0 < target {
+                assert!(Instant::now() < deadline, "node {} has not applied entry {target}", node.id);
+                count = propose(&nodes, DEFERRABLE_BODY).await;
+            }
+        }
+    }
+    assert_converged(&nodes, count).await;
 }
 
 /// Waits until the leader is idle and returns its index.
