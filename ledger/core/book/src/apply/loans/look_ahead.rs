@@ -83,6 +83,17 @@ impl Book {
         }
     }
 
+    /// If this operation, which ends at timestamp `last`, is a repayment, assumes that the next one is too and prefetches
+    /// the index entries for the ids of its last two transfers.
+    pub(super) fn prefetch_next_repayment_ids(&self, operation: &LoanOrder, last: Timestamp) {
+        if matches!(operation.act, LoanAction::Repay { .. }) {
+            for offset in [TIMESTAMPS_PER_EVENT - 1, TIMESTAMPS_PER_EVENT] {
+                let timestamp = Timestamp::new(last.get().saturating_add(offset));
+                self.tail.prefetch_index_entries(bank_generated_transfer_id(timestamp));
+            }
+        }
+    }
+
     /// Prefetches the records and accounts of loans.
     fn prefetch_loans(&self, loans: &(impl Iterator<Item = LoanSlot> + Clone)) {
         let register = &self.loans.register;

@@ -113,6 +113,7 @@ impl Book {
             self.prefetch_operations(&group);
             for mut operation in group.drain(..) {
                 timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
+                self.prefetch_next_repayment_ids(&operation, timestamp);
                 outcomes.push(self.apply_loan_operation(
                     &mut operation,
                     Originator::Client,
