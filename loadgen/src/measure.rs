@@ -1,8 +1,9 @@
 //! Process resource usage as reported by the kernel: memory, CPU and disk.
 
 use rustix::time::{ClockId, clock_gettime};
+use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// A process is idle while it uses at most this much CPU time and writes at most this much per interval.
@@ -11,6 +12,8 @@ const IDLE_WRITTEN_BYTES_MAX: u64 = 1 << 20;
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const REQUIRED_IDLE_DURATION: Duration = Duration::from_secs(1);
 const BACKGROUND_WORK_TIMEOUT: Duration = Duration::from_mins(2);
+/// The kernel's name for a thread that seals journal segments.
+const SEALER_THREAD_NAME: &str = "fen-seal";
 
 fn read_cpu_clock(clock: ClockId) -> Duration {
     let time = clock_gettime(clock);
@@ -89,6 +92,8 @@ pub struct ProcessUsage {
     pub cpu: Duration,
     /// Bytes written to storage since each process started.
     pub written: u64,
+    /// The part of the CPU time that sealed journal segments.
+    pub sealing_cpu: Duration,
 }
 
 impl ProcessUsage {
@@ -103,6 +108,7 @@ impl ProcessUsage {
             resident_peak: self.resident_peak + other.resident_peak,
             cpu: self.cpu + other.cpu,
             written: self.written + other.written,
+            sealing_cpu: self.sealing_cpu + other.sealing_cpu,
         }
     }
 
@@ -116,8 +122,32 @@ impl ProcessUsage {
             resident_peak: parse_kb_field_as_bytes(&status, "VmHWM:"),
             cpu: parse_cpu_time(&text("stat")),
             written: written.and_then(|field| field.trim().parse().ok()).unwrap_or(0),
+            sealing_cpu: sealing_cpu(process),
         }
     }
+}
+
+/// Returns the CPU time of each live thread of a process, by the thread's directory in `/proc`.
+pub(crate) fn cpu_by_thread(process: u32) -> BTreeMap<PathBuf, Duration> {
+    let tasks = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    let read = |task: std::fs::DirEntry| {
+        let schedstat = std::fs::read_to_string(task.path().join("schedstat")).ok()?;
+        Some((task.path(), Duration::from_nanos(schedstat.split(' ').next()?.parse().ok()?)))
+    };
+    tasks.filter_map(read).collect()
+}
+
+/// Returns whether the thread with this directory in `/proc` seals journal segments.
+pub(crate) fn is_sealer_thread(thread: &Path) -> bool {
+    std::fs::read_to_string(thread.join("comm")).is_ok_and(|name| name.trim_end() == SEALER_THREAD_NAME)
+}
+
+fn sealing_cpu(process: u32) -> Duration {
+    cpu_by_thread(process)
+        .into_iter()
+        .filter(|(thread, _)| is_sealer_thread(thread))
+        .map(|(_, cpu)| cpu)
+        .sum()
 }
 
 /// Returns the CPU time of a process, in steps of 10 ms, or zero if it has exited.
@@ -128,8 +158,8 @@ pub(crate) fn process_ticks(process: u32) -> Duration {
 /// Waits until `processes` processes have finished their background work, such as indexing, compaction and
 /// checkpoints. `usage` returns their combined usage. Returns the time until the work ended, and the usage then.
 ///
-/// The work has ended once the processes have been nearly idle for a second. The wait is bounded, and skipped
-/// in a debug build, which is not measured.
+/// The work has ended once the processes have been nearly idle for a second and have sealed nothing, because paced
+/// sealing looks idle. The wait is bounded, and skipped in a debug build, which is not measured.
 pub fn wait_for_background_work(
     processes: u32,
     usage: impl Fn() -> ProcessUsage,
@@ -144,7 +174,8 @@ pub fn wait_for_background_work(
         std::thread::sleep(IDLE_POLL_INTERVAL);
         let now = usage();
         let is_busy = now.cpu.saturating_sub(previous.cpu) > IDLE_CPU_MAX * processes
-            || now.written.saturating_sub(previous.written) > IDLE_WRITTEN_BYTES_MAX;
+            || now.written.saturating_sub(previous.written) > IDLE_WRITTEN_BYTES_MAX
+            || now.sealing_cpu > previous.sealing_cpu;
         if is_busy {
             (busy_until, settled) = (Instant::now(), now);
         }

@@ -92,8 +92,8 @@ pub struct RunReport {
     /// The ledger's memory per account, before any transfer. In loan scenarios, the memory per borrower for
     /// the account and the loan together, including all associated data.
     pub rss_bytes_per_account: f64,
-    /// CPU time of the ledger and the clients during the measured phase. In the transfer scenarios, it is counted
-    /// until background work has ended.
+    /// CPU time of the ledger and the clients during the measured phase. In the transfer, disbursement and
+    /// repayment scenarios, it is counted until background work has ended.
     pub cpu_seconds: f64,
     /// The part of that CPU time that was used after the last response.
     #[serde(default)]

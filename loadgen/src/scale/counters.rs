@@ -3,17 +3,15 @@
 use super::nodes::ScaleCluster;
 use super::pace::PacedResult;
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{process_cpu, process_ticks};
+use crate::measure::{cpu_by_thread, is_sealer_thread, process_cpu, process_ticks};
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 /// The maximum error of a difference of two process totals, whose user and system times are in 10 ms ticks.
 const TICK_ERROR_MAX: Duration = Duration::from_millis(20);
-/// The kernel's name for a thread that seals journal segments.
-const SEALER_THREAD_NAME: &str = "fen-seal";
 /// The time within which the secondary indexes read a new segment.
 const INDEXING_INTERVAL: Duration = Duration::from_millis(2_200);
 const SCRAPE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -25,34 +23,27 @@ const COUNTER_METRIC_NAMES: [&str; 3] =
 /// A process's CPU time at one point in time.
 struct CpuSample {
     total: Duration,
-    /// The nanoseconds of each live thread.
-    threads: BTreeMap<OsString, u64>,
-    /// The nanoseconds of the threads that seal journal segments.
-    sealing_ns: u64,
+    /// The CPU time of each live thread.
+    threads: BTreeMap<PathBuf, Duration>,
+    /// The CPU time of the threads that seal journal segments.
+    sealing: Duration,
 }
 
 impl CpuSample {
     fn read_for_process(process: u32) -> Self {
-        let tasks = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
-        let mut sealing_ns = 0;
-        let threads = tasks.filter_map(|task| {
-            let text = std::fs::read_to_string(task.path().join("schedstat")).ok()?;
-            let used_ns: u64 = text.split(' ').next()?.parse().ok()?;
-            if std::fs::read_to_string(task.path().join("comm")).ok()?.trim_end() == SEALER_THREAD_NAME {
-                sealing_ns += used_ns;
-            }
-            Some((task.file_name(), used_ns))
-        });
-        let threads = threads.collect();
-        Self { threads, sealing_ns, total: process_ticks(process) }
+        let threads = cpu_by_thread(process);
+        let sealing =
+            threads.iter().filter(|(thread, _)| is_sealer_thread(thread)).map(|(_, cpu)| *cpu).sum();
+        Self { threads, sealing, total: process_ticks(process) }
     }
 
     /// Returns the CPU time since an earlier sample. The sum over threads is exact unless one has exited, and
     /// the process total is complete but coarse, so the better of the two lower bounds is used.
     fn cpu_time_since(&self, earlier: &Self) -> Duration {
-        let used =
-            |(thread, now): (&OsString, &u64)| now.saturating_sub(*earlier.threads.get(thread).unwrap_or(&0));
-        let threads = Duration::from_nanos(self.threads.iter().map(used).sum());
+        let used = |(thread, now): (&PathBuf, &Duration)| {
+            now.saturating_sub(earlier.threads.get(thread).copied().unwrap_or_default())
+        };
+        let threads: Duration = self.threads.iter().map(used).sum();
         threads.max(self.total.saturating_sub(earlier.total + TICK_ERROR_MAX))
     }
 }
@@ -81,7 +72,7 @@ pub(super) fn meter_load(
     let seconds = started.elapsed().as_secs_f64();
     let generator_cpu = process_cpu().saturating_sub(generator_before).as_secs_f64();
     let after = sample();
-    let has_sealed = after.iter().zip(&before).any(|(after, before)| after.sealing_ns > before.sealing_ns);
+    let has_sealed = after.iter().zip(&before).any(|(after, before)| after.sealing > before.sealing);
     let node_cpu =
         after.iter().zip(&before).map(|(after, before)| after.cpu_time_since(before).as_secs_f64()).collect();
     Ok(MeteredWindow { result, seconds, node_cpu, generator_cpu, has_sealed })
@@ -136,8 +127,8 @@ mod tests {
     fn cpu_time_of_exited_threads_is_counted() {
         let sample = |total_ms, threads: &[(&str, u64)]| CpuSample {
             total: Duration::from_millis(total_ms),
-            sealing_ns: 0,
-            threads: threads.iter().map(|(id, ms)| (OsString::from(id), ms * 1_000_000)).collect(),
+            sealing: Duration::ZERO,
+            threads: threads.iter().map(|(id, ms)| (PathBuf::from(id), Duration::from_millis(*ms))).collect(),
         };
         let before = sample(100, &[("1", 60), ("2", 43)]);
         assert_eq!(

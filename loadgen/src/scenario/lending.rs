@@ -17,7 +17,7 @@ use crate::loans::{
     BorrowerAction, BorrowerCommands, BorrowerRange, Borrowers, DISBURSEMENT_SPREAD_DAYS, ExpectedLoanTotals,
     day_from_march_offset,
 };
-use crate::measure::{process_cpu, ratio_or_zero, to_f64};
+use crate::measure::{process_cpu, ratio_or_zero, to_f64, wait_for_background_work};
 use crate::report::{DayEnd, RunReport, rate_per_second, round_to_tenth};
 use crate::target::Target;
 use crate::timing::ResponseTimings;
@@ -193,15 +193,35 @@ impl LendingRun<'_> {
         self.advance_to_business_date(DISBURSEMENT_DAY)?;
         let before = self.site.resource_usage().resident;
         self.progress.step("disburse", self.plan.loans);
-        let meter = CpuMeter::start(self.site);
         let commands = self.build_commands(
             BorrowerAction::Disburse { round: 0 },
             DISBURSEMENT_DAY,
             BorrowerRange::all(&self.borrowers),
         );
-        let result = self.send(&commands, tally, self.progress)?;
+        self.measure_commands(&commands, tally, report, before)
+    }
+
+    /// Sends a command stream and reports its cost. The CPU time is counted from one quiet state to the next, so that it
+    /// includes all work of the followers and the sealer for these commands, and none for earlier ones.
+    fn measure_commands(
+        &self,
+        commands: &BorrowerCommands,
+        tally: &mut ExpectedLendingState,
+        report: &mut RunReport,
+        resident_before: u64,
+    ) -> LoadResult<()> {
+        let wait = || wait_for_background_work(u32::from(self.plan.replicas), || self.site.resource_usage());
+        wait();
+        let meter = CpuMeter::start(self.site);
+        let result = self.send(commands, tally, self.progress)?;
+        let at_last_response = self.site.resource_usage();
         fill_report(report, &result, &meter, self.site);
-        self.measure_memory(report, before);
+        self.measure_memory(report, resident_before);
+        self.progress.step("background", 1);
+        let (background, settled) = wait();
+        report.background_seconds = background.as_secs_f64();
+        report.cpu_background_seconds = settled.cpu.saturating_sub(at_last_response.cpu).as_secs_f64();
+        report.cpu_seconds += report.cpu_background_seconds;
         Ok(())
     }
 
@@ -216,12 +236,7 @@ impl LendingRun<'_> {
         let due_on = DISBURSEMENT_DAY + 31;
         self.close(due_on - 1)?;
         self.progress.step("repay", self.plan.loans);
-        let meter = CpuMeter::start(self.site);
-        let result =
-            self.send(&self.build_commands(BorrowerAction::Repay, due_on, all), tally, self.progress)?;
-        fill_report(report, &result, &meter, self.site);
-        self.measure_memory(report, before);
-        Ok(())
+        self.measure_commands(&self.build_commands(BorrowerAction::Repay, due_on, all), tally, report, before)
     }
 
     /// Disburses all loans on one day, has the insolvent borrowers spend them, and advances to the eve of
