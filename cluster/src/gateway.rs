@@ -91,6 +91,7 @@ pub struct Gateway {
     locations: location_cache::LocationCache,
     day_end_cache: day_end_status::DayEndStatusCache,
     merger: submit::TransferMerger,
+    rounds: submit::BatchRounds,
 }
 
 /// The context of one call: its deadline, and which replicas may serve its reads.
@@ -187,6 +188,7 @@ impl Gateway {
             locations: location_cache::LocationCache::default(),
             day_end_cache: day_end_status::DayEndStatusCache::default(),
             merger: submit::TransferMerger::default(),
+            rounds: submit::BatchRounds::default(),
         }
     }
 

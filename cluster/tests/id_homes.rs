@@ -187,3 +187,39 @@ async fn restart_all(cluster: &mut TestCluster, release: ReleaseVersions) {
         cluster.start(index).await;
     }
 }
+
+/// Large batches find loans on the gateway's own replicas and are sent in rounds. Half of these loans have their id in
+/// the borrower's slot and half do not, and no node has cached any of them.
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_large_batches_repay_loans_with_any_ids_once() {
+    const BATCHES: u128 = 4;
+    const REPAYMENTS_PER_LOAN: u128 = 6;
+    let mut cluster = TestCluster::bootstrap(3, None).await;
+    create_accounts_and_product(&cluster).await;
+    let loans: Vec<(u128, u128)> =
+        (1..=CUSTOMERS).flat_map(|customer| [(customer << 64 | 2, customer), (500 + customer, customer)]).collect();
+    let disbursements = (1..).zip(&loans).map(|(event, (loan, customer))| disbursement(event, *loan, *customer));
+    assert_eq!(statuses(&cluster, "disburse", disbursements.collect()).await, vec!["created"; loans.len()]);
+    for index in 0..3 {
+        cluster.stop(index).await;
+        cluster.start(index).await;
+    }
+    let repay = |batch: u128| {
+        let unknown_loan = 999;
+        let loan_ids = (0..REPAYMENTS_PER_LOAN).flat_map(|_| loans.iter().map(|(loan, _)| *loan));
+        let events = (batch * 1_000..).zip([unknown_loan].into_iter().chain(loan_ids)).map(|(event, loan)| {
+            json!({"id": event.to_string(), "loan_id": loan.to_string(), "amount": "10"})
+        });
+        statuses(&cluster, "repay", events.collect())
+    };
+    for _attempt in 0..2 {
+        for statuses in futures_util::future::join_all((1..=BATCHES).map(repay)).await {
+            assert!(["loan_not_found", "id_already_failed"].contains(&statuses[0].as_str()), "{statuses:?}");
+            assert!(statuses[1..].iter().all(|status| status == "created" || status == "exists"), "{statuses:?}");
+        }
+        for customer in 1..=CUSTOMERS {
+            let expected = 2 * (5_000 - BATCHES * REPAYMENTS_PER_LOAN * 10);
+            assert_eq!(cluster.balance(AccountId::new(customer)).await, expected);
+        }
+    }
+}

@@ -2,6 +2,7 @@
 //! the cluster directory, so that shards added later receive them too.
 
 use super::locate::{IdWithShardHint, should_locate_by_home_shard, split_at_id_conflicts};
+use super::submit::BATCH_JOB_OPERATIONS_MIN;
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::clock::ProposalClock as _;
 use crate::directory::command_content::CommandContent;
@@ -267,18 +268,30 @@ impl Gateway {
         let wanted = |order: &LoanOrder| {
             (order.loan_id, account_shard(order).filter(|_| opened_loan_id(order).is_none()))
         };
+        let existing: Vec<IdWithShardHint> =
+            with_loan.clone().filter(|order| opened_loan_id(order).is_none()).map(wanted).collect();
         let wanted: Vec<IdWithShardHint> = with_loan.map(wanted).collect();
-        let loans = if should_locate_by_home_shard(directory) {
-            self.locate_owning_shards(directory, IdKind::Loan, wanted, call).await?
+        let loan_shards = if should_locate_by_home_shard(directory) {
+            if orders.len() >= BATCH_JOB_OPERATIONS_MIN {
+                self.cache_owners_from_local_replicas(directory, IdKind::Loan, existing).await;
+            }
+            self.locate_owning_shards_in_order(directory, IdKind::Loan, &wanted, call).await?
         } else {
-            self.search_loans_and_events(wanted.into_iter().map(|(id, _)| id).collect(), call).await?
+            let found =
+                self.search_loans_and_events(wanted.iter().map(|(id, _)| *id).collect(), call).await?;
+            wanted.iter().map(|(id, _)| found.get(id).copied()).collect()
         };
+        let mut loan_shards = loan_shards.into_iter();
         let bare_event = |order: &LoanOrder| order.act.event().filter(|_| order.loan_id == 0);
         let events: BTreeSet<u128> = orders.iter().filter_map(bare_event).collect();
         let events = self.search_loans_and_events(events, call).await?;
         let mut opened: BTreeMap<u128, GroupId> = BTreeMap::new();
         let route = |order: &LoanOrder| {
-            let existing = loans.get(&order.loan_id).or_else(|| events.get(&bare_event(order)?)).copied();
+            let existing = if order.loan_id == 0 {
+                bare_event(order).and_then(|event| events.get(&event).copied())
+            } else {
+                loan_shards.next().flatten()
+            };
             let opening_shard = || opened.get(&order.loan_id).copied();
             let fallback = || match opened_loan_id(order) {
                 Some(_) => directory.shard_of_owner(OwningCustomer::BANK),

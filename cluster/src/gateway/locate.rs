@@ -2,7 +2,7 @@
 //! number of shards. Each step is one batched query for each shard involved:
 //!
 //! ```text
-//! 1. this node's cache
+//! 1. this node's cache, which large batches first fill from this node's replicas
 //! 2. the shard of the account that the request names, if any
 //! 3. the id's home shard, which has the object, a forwarding record, or neither
 //! 4. the shard that the record names, because the record may be an orphan
@@ -15,15 +15,20 @@ use super::{CallContext, Gateway, malformed_response};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::router::gather::require_all_shard_results;
-use crate::peer_request::ShardQuery;
+use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::id_entries::{self, BackfillStage, IdEntry, IdPresence, IdQueryPurpose, IdQueryResponse};
 use crate::shard::new_ids::{IdKind, IdWithOwner, OwningCustomer};
 use fen_book::EVENTS_MAX;
 use fen_raft::GroupId;
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 use tokio::time::Instant;
+
+/// How long a replica on this node may take to locate ids before the leader is queried instead.
+const LOCAL_REPLICA_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// An id, and the shard that probably has its object if that is not the id's home.
 pub(super) type IdWithShardHint = (u128, Option<GroupId>);
@@ -124,30 +129,72 @@ impl Gateway {
         &self,
         directory: &Directory,
         kind: IdKind,
-        mut wanted: Vec<IdWithShardHint>,
+        wanted: Vec<IdWithShardHint>,
         call: &CallContext,
     ) -> Result<BTreeMap<u128, GroupId>, ServeError> {
-        let mut shards = BTreeMap::new();
+        let shards = self.locate_owning_shards_in_order(directory, kind, &wanted, call).await?;
+        Ok(wanted.into_iter().zip(shards).filter_map(|((id, _), shard)| Some((id, shard?))).collect())
+    }
+
+    /// Like [`Gateway::locate_owning_shards`], but returns one element for each of `wanted`.
+    pub(super) async fn locate_owning_shards_in_order(
+        &self,
+        directory: &Directory,
+        kind: IdKind,
+        wanted: &[IdWithShardHint],
+        call: &CallContext,
+    ) -> Result<Vec<Option<GroupId>>, ServeError> {
+        // Nothing else is done in this loop, so that the CPU cache misses of several ids overlap.
+        let mut owners: Vec<Option<OwningCustomer>> = {
+            let mut cache = self.locations.lock_generations();
+            wanted.iter().map(|(id, _)| cache.get(kind, *id)).collect()
+        };
+        let uncached = wanted.iter().zip(&owners).filter(|(_, owner)| owner.is_none());
+        let uncached: Vec<IdWithShardHint> = uncached.map(|(wanted, _)| *wanted).collect();
+        if !uncached.is_empty() {
+            let search = IdLocationSearch::new(directory, uncached);
+            let found = Box::pin(self.run_id_location_search(search, kind, call)).await?;
+            let owners_by_id: BTreeMap<u128, OwningCustomer> =
+                found.iter().map(|object| (object.id, object.owner)).collect();
+            for ((id, _), owner) in wanted.iter().zip(&mut owners) {
+                *owner = owner.or_else(|| owners_by_id.get(id).copied());
+            }
+            let mut cache = self.locations.lock_generations();
+            for object in found {
+                cache.insert(object);
+            }
+        }
+        Ok(owners.into_iter().map(|owner| owner.map(|owner| directory.shard_of_owner(owner))).collect())
+    }
+
+    /// Caches the owners of the objects that this node's replicas have. That takes no message to another node. A
+    /// replica may lag, but an object that it has exists and never changes its owner. Absence proves nothing.
+    pub(super) async fn cache_owners_from_local_replicas(
+        &self,
+        directory: &Directory,
+        kind: IdKind,
+        mut wanted: Vec<IdWithShardHint>,
+    ) {
         {
             let mut cache = self.locations.lock_generations();
-            wanted.retain(|(id, _)| {
-                let owner = cache.get(kind, *id);
-                shards.extend(owner.map(|owner| (*id, directory.shard_of_owner(owner))));
-                owner.is_none()
-            });
+            wanted.retain(|(id, _)| cache.get(kind, *id).is_none());
         }
-        if wanted.is_empty() {
-            return Ok(shards);
+        let mut ids_by_shard: BTreeMap<GroupId, Vec<u128>> = BTreeMap::new();
+        for (id, likely) in wanted {
+            ids_by_shard.entry(likely.unwrap_or_else(|| directory.home_shard_of(id))).or_default().push(id);
         }
-        let found =
-            Box::pin(self.run_id_location_search(IdLocationSearch::new(directory, wanted), kind, call))
-                .await?;
+        let reads = ids_by_shard.into_iter().map(|(group, ids)| async move {
+            let replica = self.context.router.proposer(group)?;
+            let read = Box::pin(replica.serve(PeerRequest::StaleRead(build_locate_query(kind, &ids))));
+            IdQueryResponse::decode(&tokio::time::timeout(LOCAL_REPLICA_TIMEOUT, read).await.ok()?.ok()?)
+        });
+        let listings = join_all(reads).await;
         let mut cache = self.locations.lock_generations();
-        for object in found {
-            cache.insert(object);
-            shards.insert(object.id, directory.shard_of_owner(object.owner));
+        for entry in listings.iter().flatten().flat_map(|listing| &listing.entries) {
+            if entry.code == IdPresence::Here {
+                cache.insert(entry.object);
+            }
         }
-        Ok(shards)
     }
 
     async fn run_id_location_search(

@@ -10,8 +10,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// The number of entries in each of the two generations. Both together take about 17 MiB.
 const CACHE_GENERATION_ENTRIES_MAX: usize = 200_000;
 
-/// The id is stored as bytes because the alignment of `u128` would make an entry half as large again.
-type OwnersById = HashMap<(IdKind, [u8; 16]), OwningCustomer>;
+/// The id is stored as bytes because the alignment of `u128` would make an entry half as large again. The hash is
+/// cheap, so that the CPU can overlap the cache misses of several lookups.
+type OwnersById = HashMap<(IdKind, [u8; 16]), OwningCustomer, foldhash::fast::RandomState>;
 
 /// The cache. When the newer generation is full, the older one is dropped. Cheap to clone.
 #[derive(Clone, Default)]

@@ -2,8 +2,10 @@
 
 mod chain_ends;
 mod merging;
+mod rounds;
 
 pub(super) use merging::TransferMerger;
+pub(super) use rounds::BatchRounds;
 
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::directory::batch_split::{self, SubBatchesByShard, UnroutedTransfers};
@@ -24,6 +26,10 @@ use fen_raft::GroupId;
 use futures_util::future::join_all;
 use prost::Message;
 use std::collections::BTreeMap;
+
+/// A request with at least this many operations is taken to be part of a batch job, which prefers a low cost to a low
+/// latency.
+pub(super) const BATCH_JOB_OPERATIONS_MIN: usize = 256;
 
 /// A response's bytes and the node that produced it.
 type SubmitReply = Result<(Bytes, Option<NodeId>), ServeError>;
@@ -278,6 +284,12 @@ impl Gateway {
             .collect();
         let previews = bodies.iter().map(|(group, _, body)| (*group, &body[..])).collect();
         self.authorise_sub_batches(kind_number, previews, call).await?;
+        let _round = if bodies.len() > 1 && count >= BATCH_JOB_OPERATIONS_MIN {
+            let bytes: usize = bodies.iter().map(|(_, _, body)| body.len()).sum();
+            Some(self.rounds.join(bytes / bodies.len()).await)
+        } else {
+            None
+        };
         let tasks = bodies.into_iter().map(|(group, indices, body)| async move {
             let (response, _leader) = self.submit_to_shard(group, kind_number, body, call).await?;
             Ok((indices, response))

@@ -1,17 +1,16 @@
 //! The proposer of one shard on one node: collects commands into entry batches and proposes them.
 //!
-//! While a few entry batches are in flight, incoming commands queue up and go into the next one. A small
-//! entry batch also waits briefly for clients that [just got a response](BatchingDelay). A single client
-//! therefore never waits, and many clients share their round trips. The queue is bounded; when it is full,
-//! the response is an immediate `Busy`. The steps of cross-shard transfers in flight have their own queue,
+//! Commands wait in a queue, from which `proposer/batcher.rs` fills entry batches. The queue is bounded; when it is
+//! full, the response is an immediate `Busy`. The steps of cross-shard transfers in flight have their own queue,
 //! so that new commands cannot crowd them out.
 
 mod backlog;
+mod batcher;
 mod check;
 mod queue;
 
 use crate::clock::ProposalClock;
-use crate::entry_batch::{self, BODY_BYTES_MAX, EntryBatchPacker, PackedCommand};
+use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::environment::NodeEnvironment;
 use crate::error::ServeError;
 use crate::shard::audit_cache::AuditCache;
@@ -27,12 +26,12 @@ use crate::shard::skipped::ShardFailures;
 use crate::shard::snapshot::SnapshotLeader;
 use crate::shard::tally::ClearingTally;
 use crate::shard::{ShardMachine, shard_dir};
+use batcher::run_batcher;
 use bytes::Bytes;
 use check::check_command_decodes;
-use fen_api::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
 use fen_lookup::Lookup;
 use fen_net::NodeId;
-use fen_raft::{EntryBatch, Executor, ReplicationGroup, StateSnapshot};
+use fen_raft::{Executor, ReplicationGroup, StateSnapshot};
 use fen_store::disk_space::DiskSpace;
 use queue::CommandQueues;
 use std::path::{Path, PathBuf};
@@ -47,11 +46,6 @@ const QUEUE_COMMANDS_MAX: usize = 1_024;
 const PENDING_KIB_MAX: usize = 64 << 10;
 /// Maximum size of queued and in-flight steps of cross-shard transfers, in KiB.
 const PENDING_STEP_KIB_MAX: usize = 32 << 10;
-/// Maximum number of entry batches in flight.
-const ENTRY_BATCHES_MAX: usize = 4;
-/// Batches below this size wait for the small entry batch that is in flight. An entry batch has a fixed cost,
-/// so a few full ones are cheaper than many small ones. They wait for at most one commit.
-const SMALL_BATCH_BYTES: usize = 64 << 10;
 /// Maximum delay before a leader notices an expiry.
 const PULSE_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// Maximum sleep between expiry checks. Reservations last at least a second, so every expiry is known this
@@ -384,185 +378,6 @@ fn disk_full_error(node: NodeId) -> ServeError {
     let reason =
         format!("the disk of {node} is full: it rejects writes until space is freed; reads are still served");
     ServeError::DiskFull(reason)
-}
-
-/// Fills entry batches from the queue and proposes them, a few at a time, until the queue is closed.
-async fn run_batcher(
-    group: ReplicationGroup<ShardMachine>,
-    clock: Arc<dyn ProposalClock>,
-    mut queue: CommandQueues<QueuedCommand>,
-    (disk, node): (DiskSpace, NodeId),
-    hints: Arc<ProposerHints>,
-) {
-    let (in_flight, small_slot) = (Arc::new(Semaphore::new(ENTRY_BATCHES_MAX)), Arc::new(Semaphore::new(1)));
-    let (mut carried_over, mut batching_delay): (Option<QueuedCommand>, _) = (None, BatchingDelay::default());
-    loop {
-        let first = match carried_over.take() {
-            Some(queued) => queued,
-            None => match queue.recv().await {
-                Some(queued) => queued,
-                None => return,
-            },
-        };
-        // Wait before packing, so that the entry batch fills up while earlier ones are in flight.
-        let Ok(batch_permit) = in_flight.clone().acquire_owned().await else { return };
-        if first.is_abandoned() {
-            continue;
-        }
-        // Steps from other shards complete transfers that were already admitted.
-        if !steps::kind::is_from_another_shard(first.command.kind)
-            && backlog::should_shed(
-                first.queued_at.elapsed(),
-                first.command.body.len(),
-                queue.client_command_count(),
-            )
-        {
-            drop(first.waiter.reply.send(Err(ServeError::Busy)));
-            continue;
-        }
-        // Reject commands admitted before the disk filled up. Otherwise the state machine would block until
-        // it could store them, and reads would queue behind it.
-        if disk.has_waiters() {
-            drop(first.waiter.reply.send(Err(disk_full_error(node))));
-            continue;
-        }
-        let packer = EntryBatchPacker::default().with_compression(hints.allows_compression());
-        let mut builder = BatchBuilder::from_first_command(first, packer);
-        let small_permit = if builder.is_small() {
-            let is_first = small_slot.available_permits() > 0;
-            let Ok(small_permit) = small_slot.clone().acquire_owned().await else { return };
-            let expected = batching_delay.expected(if is_first { 0 } else { 1 + queue.len() });
-            carried_over = builder.fill_until_batch_ready(&mut queue, expected).await;
-            batching_delay.sets_out(builder.clients, expected);
-            Some(small_permit)
-        } else {
-            carried_over = builder.fill_from_queue(&mut queue);
-            None
-        };
-        let (body, waiters) = builder.finish(clock.next_log_time());
-        let entry_batch = EntryBatch { timestamp: clock.now(), body };
-        let group = group.clone();
-        tokio::spawn(async move {
-            let result = group.propose(entry_batch).await.map_err(ServeError::from);
-            // Release the permits before responding, because clients may send their next command immediately.
-            drop((batch_permit, small_permit));
-            send_responses(result, waiters);
-        });
-    }
-}
-
-/// An entry batch under construction.
-struct BatchBuilder {
-    packer: EntryBatchPacker,
-    /// One slot per command. Caller markers have no waiter.
-    waiters: Vec<Option<ResponseWaiter>>,
-    clients: usize,
-    bytes: usize,
-    /// The caller of the last command.
-    principal: Option<LoggedIdentity>,
-}
-
-impl BatchBuilder {
-    fn from_first_command(first: QueuedCommand, packer: EntryBatchPacker) -> Self {
-        let mut builder = Self { packer, waiters: Vec::new(), clients: 0, bytes: 0, principal: None };
-        builder.add(first);
-        builder
-    }
-
-    fn add(&mut self, queued: QueuedCommand) {
-        if queued.is_abandoned() {
-            return;
-        }
-        self.append_caller_marker_if_changed(queued.principal);
-        self.bytes += queued.command.body.len();
-        self.packer.add_command(&queued.command);
-        self.waiters.push(Some(queued.waiter));
-        self.clients += 1;
-    }
-
-    /// Appends a marker that names the caller of the following commands, if the caller has changed.
-    fn append_caller_marker_if_changed(&mut self, principal: Option<LoggedIdentity>) {
-        if principal != self.principal {
-            let body = principal.as_ref().map(LoggedIdentity::encode).unwrap_or_default();
-            self.packer.add_command(&PackedCommand { kind: steps::kind::SET_CALLER, body });
-            self.waiters.push(None);
-            self.principal = principal;
-        }
-    }
-
-    /// Returns whether the command fits, together with its caller marker and the marker that ends the entry.
-    fn has_capacity_for(&self, queued: &QueuedCommand) -> bool {
-        let overhead =
-            if self.principal.is_none() && queued.principal.is_none() { 0 } else { CALLER_BYTES_MAX };
-        self.packer
-            .has_capacity_with_extra(queued.command.body.len() + overhead, if overhead == 0 { 0 } else { 2 })
-    }
-
-    /// Returns the entry's bytes and the waiters for its responses.
-    fn finish(mut self, log_time: u64) -> (Bytes, Vec<Option<ResponseWaiter>>) {
-        self.append_caller_marker_if_changed(None);
-        (self.packer.finish_with_log_time(log_time), self.waiters)
-    }
-
-    fn is_small(&self) -> bool {
-        self.bytes < SMALL_BATCH_BYTES
-    }
-
-    /// Drains the queue into the batch, and returns the first command that does not fit.
-    fn fill_from_queue(&mut self, queue: &mut CommandQueues<QueuedCommand>) -> Option<QueuedCommand> {
-        while let Some(next) = queue.try_recv() {
-            if !self.has_capacity_for(&next) {
-                return Some(next);
-            }
-            self.add(next);
-        }
-        None
-    }
-
-    /// Drains the queue until the expected number of clients has arrived, the batch is no longer small, or
-    /// the batching delay expires.
-    async fn fill_until_batch_ready(
-        &mut self,
-        queue: &mut CommandQueues<QueuedCommand>,
-        expected: usize,
-    ) -> Option<QueuedCommand> {
-        let deadline = Instant::now() + BATCHING_DELAY_TIMEOUT;
-        loop {
-            let left_over = self.fill_from_queue(queue);
-            if left_over.is_some() || self.clients >= expected || !self.is_small() {
-                return left_over;
-            }
-            match tokio::time::timeout_at(deadline, queue.recv()).await {
-                Ok(Some(next)) if self.has_capacity_for(&next) => self.add(next),
-                Ok(Some(next)) => return Some(next),
-                Ok(None) | Err(_) => return None,
-            }
-        }
-    }
-}
-
-fn send_responses(
-    result: Result<fen_raft::MachineResponse, ServeError>,
-    waiters: Vec<Option<ResponseWaiter>>,
-) {
-    let split = result.and_then(|response| {
-        entry_batch::split_responses(response.0)
-            .filter(|responses| responses.len() == waiters.len())
-            .ok_or_else(|| ServeError::Unavailable("malformed response from the shard".to_owned()))
-    });
-    match split {
-        Ok(responses) => {
-            for (response, waiter) in responses.into_iter().zip(waiters) {
-                // The client may have gone, but its command stays applied.
-                drop(waiter.map(|waiter| waiter.reply.send(Ok(response))));
-            }
-        }
-        Err(error) => {
-            for waiter in waiters.into_iter().flatten() {
-                drop(waiter.reply.send(Err(error.clone())));
-            }
-        }
-    }
 }
 
 /// Advances the book's clock when no other commands do.

@@ -1,0 +1,291 @@
+//! Packs queued commands into entry batches and proposes them.
+//!
+//! While a few entry batches are in flight, incoming commands queue up and go into the next one. A small
+//! entry batch also waits briefly for clients that [just got a response](BatchingDelay). A single client
+//! therefore never waits, and many clients share their round trips.
+//!
+//! A gateway divides a batch job's request among the shards, so concurrent requests reach a shard as many parts, a few
+//! milliseconds apart. If an entry batch holds only such large commands, it waits for the expected ones for as long as
+//! the previous commit took. That time grows when the CPUs are saturated, which is when larger entries matter.
+
+use super::queue::CommandQueues;
+use super::{QueuedCommand, ResponseWaiter, backlog, disk_full_error};
+use crate::clock::ProposalClock;
+use crate::entry_batch::{self, EntryBatchPacker, PackedCommand};
+use crate::error::ServeError;
+use crate::shard::ShardMachine;
+use crate::shard::caller::{CALLER_BYTES_MAX, LoggedIdentity};
+use crate::shard::cross_shard_transfer::steps;
+use crate::shard::proposer_hints::ProposerHints;
+use bytes::Bytes;
+use fen_api::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
+use fen_net::NodeId;
+use fen_raft::{EntryBatch, ReplicationGroup};
+use fen_store::disk_space::DiskSpace;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Mutex, Semaphore};
+use tokio::time::Instant;
+
+/// Maximum number of entry batches in flight.
+const ENTRY_BATCHES_MAX: usize = 4;
+/// Batches below this size wait for the small entry batch that is in flight. An entry batch has a fixed cost,
+/// so a few full ones are cheaper than many small ones. They wait for at most one commit.
+const SMALL_BATCH_BYTES: usize = 64 << 10;
+/// A client's command of at least this size is taken to be part of a batch job.
+const BATCH_JOB_COMMAND_BYTES: usize = 4 << 10;
+/// The size at which an entry batch of such commands stops waiting. It holds a full round of a gateway.
+const BATCH_JOB_ENTRY_BYTES: usize = 128 << 10;
+/// The longest time for which such commands wait for others.
+const BATCH_JOB_DELAY_MAX: Duration = Duration::from_millis(32);
+
+/// Fills entry batches from the queue and proposes them, a few at a time, until the queue is closed.
+pub(super) async fn run_batcher(
+    group: ReplicationGroup<ShardMachine>,
+    clock: Arc<dyn ProposalClock>,
+    mut queue: CommandQueues<QueuedCommand>,
+    (disk, node): (DiskSpace, NodeId),
+    hints: Arc<ProposerHints>,
+) {
+    let in_flight = Arc::new(Semaphore::new(ENTRY_BATCHES_MAX));
+    // Locked while a small entry batch is in flight. It holds the time that the previous one took to commit.
+    let small_slot = Arc::new(Mutex::new(Duration::ZERO));
+    let (mut carried_over, mut batching_delay): (Option<QueuedCommand>, _) = (None, BatchingDelay::default());
+    loop {
+        let first = match carried_over.take() {
+            Some(queued) => queued,
+            None => match queue.recv().await {
+                Some(queued) => queued,
+                None => return,
+            },
+        };
+        // Wait before packing, so that the entry batch fills up while earlier ones are in flight.
+        let Ok(batch_permit) = in_flight.clone().acquire_owned().await else { return };
+        if first.is_abandoned() {
+            continue;
+        }
+        // Steps from other shards complete transfers that were already admitted.
+        if !steps::kind::is_from_another_shard(first.command.kind)
+            && backlog::should_shed(
+                first.queued_at.elapsed(),
+                first.command.body.len(),
+                queue.client_command_count(),
+            )
+        {
+            drop(first.waiter.reply.send(Err(ServeError::Busy)));
+            continue;
+        }
+        // Reject commands admitted before the disk filled up. Otherwise the state machine would block until
+        // it could store them, and reads would queue behind it.
+        if disk.has_waiters() {
+            drop(first.waiter.reply.send(Err(disk_full_error(node))));
+            continue;
+        }
+        let packer = EntryBatchPacker::default().with_compression(hints.allows_compression());
+        let mut builder = BatchBuilder::from_first_command(first, packer);
+        let mut small_permit = if builder.is_small() {
+            let is_first = small_slot.try_lock().is_ok();
+            let last_commit = small_slot.clone().lock_owned().await;
+            let waiting = 1 + queue.len();
+            let expected = batching_delay.expected(if is_first { 0 } else { waiting });
+            carried_over = builder.fill_until_batch_ready(&mut queue, expected, *last_commit).await;
+            // Other shards hold up some of a batch job's requests, so any arrival makes the wait worthwhile.
+            let required = if builder.is_batch_job { expected.min(waiting + 1) } else { expected };
+            batching_delay.record_sent(builder.clients, required);
+            Some(last_commit)
+        } else {
+            carried_over = builder.fill_from_queue(&mut queue);
+            None
+        };
+        let (body, waiters) = builder.finish(clock.next_log_time());
+        let entry_batch = EntryBatch { timestamp: clock.now(), body };
+        let group = group.clone();
+        tokio::spawn(async move {
+            let proposed_at = Instant::now();
+            let result = group.propose(entry_batch).await.map_err(ServeError::from);
+            if let Some(last_commit) = &mut small_permit {
+                **last_commit = proposed_at.elapsed();
+            }
+            // Release the permits before responding, because clients may send their next command immediately.
+            drop((batch_permit, small_permit));
+            send_responses(result, waiters);
+        });
+    }
+}
+
+/// An entry batch under construction.
+struct BatchBuilder {
+    packer: EntryBatchPacker,
+    /// One slot per command. Caller markers have no waiter.
+    waiters: Vec<Option<ResponseWaiter>>,
+    clients: usize,
+    bytes: usize,
+    /// Whether all commands are clients' and have at least [`BATCH_JOB_COMMAND_BYTES`].
+    is_batch_job: bool,
+    /// The caller of the last command.
+    principal: Option<LoggedIdentity>,
+}
+
+impl BatchBuilder {
+    fn from_first_command(first: QueuedCommand, packer: EntryBatchPacker) -> Self {
+        let mut builder =
+            Self { packer, waiters: Vec::new(), clients: 0, bytes: 0, is_batch_job: true, principal: None };
+        builder.add(first);
+        builder
+    }
+
+    fn add(&mut self, queued: QueuedCommand) {
+        if queued.is_abandoned() {
+            return;
+        }
+        self.append_caller_marker_if_changed(queued.principal);
+        self.bytes += queued.command.body.len();
+        self.is_batch_job &= queued.command.body.len() >= BATCH_JOB_COMMAND_BYTES
+            && !steps::kind::is_from_another_shard(queued.command.kind);
+        self.packer.add_command(&queued.command);
+        self.waiters.push(Some(queued.waiter));
+        self.clients += 1;
+    }
+
+    /// Appends a marker that names the caller of the following commands, if the caller has changed.
+    fn append_caller_marker_if_changed(&mut self, principal: Option<LoggedIdentity>) {
+        if principal != self.principal {
+            let body = principal.as_ref().map(LoggedIdentity::encode).unwrap_or_default();
+            self.packer.add_command(&PackedCommand { kind: steps::kind::SET_CALLER, body });
+            self.waiters.push(None);
+            self.principal = principal;
+        }
+    }
+
+    /// Returns whether the command fits, together with its caller marker and the marker that ends the entry.
+    fn has_capacity_for(&self, queued: &QueuedCommand) -> bool {
+        let overhead =
+            if self.principal.is_none() && queued.principal.is_none() { 0 } else { CALLER_BYTES_MAX };
+        self.packer
+            .has_capacity_with_extra(queued.command.body.len() + overhead, if overhead == 0 { 0 } else { 2 })
+    }
+
+    /// Returns the entry's bytes and the waiters for its responses.
+    fn finish(mut self, log_time: u64) -> (Bytes, Vec<Option<ResponseWaiter>>) {
+        self.append_caller_marker_if_changed(None);
+        (self.packer.finish_with_log_time(log_time), self.waiters)
+    }
+
+    fn is_small(&self) -> bool {
+        self.bytes < SMALL_BATCH_BYTES
+    }
+
+    fn is_worth_filling(&self) -> bool {
+        self.bytes < if self.is_batch_job { BATCH_JOB_ENTRY_BYTES } else { SMALL_BATCH_BYTES }
+    }
+
+    /// Drains the queue into the batch, and returns the first command that does not fit.
+    fn fill_from_queue(&mut self, queue: &mut CommandQueues<QueuedCommand>) -> Option<QueuedCommand> {
+        while let Some(next) = queue.try_recv() {
+            if !self.has_capacity_for(&next) {
+                return Some(next);
+            }
+            self.add(next);
+        }
+        None
+    }
+
+    /// Drains the queue until the expected number of clients has arrived, the batch is large enough, or
+    /// the batching delay expires. `last_commit` is the time that the previous small batch took to commit.
+    async fn fill_until_batch_ready(
+        &mut self,
+        queue: &mut CommandQueues<QueuedCommand>,
+        expected: usize,
+        last_commit: Duration,
+    ) -> Option<QueuedCommand> {
+        let started = Instant::now();
+        loop {
+            let left_over = self.fill_from_queue(queue);
+            if left_over.is_some() || self.clients >= expected || !self.is_worth_filling() {
+                return left_over;
+            }
+            let delay_max = if self.is_batch_job { BATCH_JOB_DELAY_MAX } else { BATCHING_DELAY_TIMEOUT };
+            let deadline = started + last_commit.clamp(BATCHING_DELAY_TIMEOUT, delay_max);
+            match tokio::time::timeout_at(deadline, queue.recv()).await {
+                Ok(Some(next)) if self.has_capacity_for(&next) => self.add(next),
+                Ok(Some(next)) => return Some(next),
+                Ok(None) | Err(_) => return None,
+            }
+        }
+    }
+}
+
+fn send_responses(
+    result: Result<fen_raft::MachineResponse, ServeError>,
+    waiters: Vec<Option<ResponseWaiter>>,
+) {
+    let split = result.and_then(|response| {
+        entry_batch::split_responses(response.0)
+            .filter(|responses| responses.len() == waiters.len())
+            .ok_or_else(|| ServeError::Unavailable("malformed response from the shard".to_owned()))
+    });
+    match split {
+        Ok(responses) => {
+            for (response, waiter) in responses.into_iter().zip(waiters) {
+                // The client may have gone, but its command stays applied.
+                drop(waiter.map(|waiter| waiter.reply.send(Ok(response))));
+            }
+        }
+        Err(error) => {
+            for waiter in waiters.into_iter().flatten() {
+                drop(waiter.reply.send(Err(error.clone())));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shard::kind;
+    use tokio::sync::{mpsc, oneshot};
+
+    /// Starts a batch with a command of `first_bytes`, while three clients are expected and commands of `later_bytes`
+    /// arrive after 5 and 50 ms. Returns the batch's number of clients and how long it waited, in milliseconds.
+    async fn fill_batch(first_bytes: usize, later_bytes: usize, last_commit_ms: u64) -> (usize, u128) {
+        let mut callers = Vec::new();
+        let mut command = |bytes: usize| {
+            let (reply, caller) = oneshot::channel();
+            callers.push(caller);
+            QueuedCommand {
+                command: PackedCommand { kind: kind::LOANS, body: vec![0; bytes].into() },
+                principal: None,
+                waiter: ResponseWaiter { reply, _memory_permit: None, _step_guard: None, _new_ids: None },
+                queued_at: Instant::now(),
+            }
+        };
+        let ((sender, clients), (_step_sender, steps)) = (mpsc::channel(2), mpsc::channel(1));
+        for delay_ms in [5, 50] {
+            let (sender, later) = (sender.clone(), command(later_bytes));
+            tokio::spawn(async move {
+                tokio::time::sleep(Duration::from_millis(delay_ms)).await;
+                drop(sender.send(later).await);
+            });
+        }
+        let mut queue =
+            CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
+        let mut builder = BatchBuilder::from_first_command(command(first_bytes), EntryBatchPacker::default());
+        let started = Instant::now();
+        builder.fill_until_batch_ready(&mut queue, 3, Duration::from_millis(last_commit_ms)).await;
+        (builder.clients, started.elapsed().as_millis())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn batch_jobs_wait_as_long_as_the_last_commit_within_limits() {
+        assert_eq!(fill_batch(8_192, 8_192, 0).await, (1, 1));
+        assert_eq!(fill_batch(8_192, 8_192, 20).await, (2, 20));
+        assert_eq!(fill_batch(8_192, 8_192, 900).await, (2, 32));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_small_command_or_a_full_batch_ends_the_wait() {
+        assert_eq!(fill_batch(128, 8_192, 20).await, (1, 1));
+        assert_eq!(fill_batch(8_192, 128, 20).await, (2, 5));
+        assert_eq!(fill_batch(8_192, BATCH_JOB_ENTRY_BYTES, 20).await, (2, 5));
+    }
+}
