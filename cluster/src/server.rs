@@ -80,7 +80,7 @@ const START_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The outcome of an attempt to start a shard.
 enum ShardStartOutcome {
-    Yes,
+    Started,
     /// The shard's initial state is not available yet.
     NotYet,
 }
@@ -411,7 +411,7 @@ impl ShardStarter {
                     self.stop_shard(&proposer).await;
                 }
                 match Box::pin(self.start_shard(shard, &directory)).await {
-                    Ok(ShardStartOutcome::Yes) => {}
+                    Ok(ShardStartOutcome::Started) => {}
                     Ok(ShardStartOutcome::NotYet) => retry_after = Some(SHARD_COPY_RETRY_INTERVAL),
                     Err(error) => {
                         tracing::error!(shard = shard.group, fault = %error, "shard failed to start; retrying");
@@ -568,7 +568,7 @@ impl ShardStarter {
         tokio::spawn(maintain_indexes(self.router.clone(), proposer.clone()));
         tokio::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone()));
         CrossShardDriver::start(self.router.clone(), proposer, tracker, self.config.cross_shard);
-        Ok(ShardStartOutcome::Yes)
+        Ok(ShardStartOutcome::Started)
     }
 }
 

@@ -196,9 +196,11 @@ async fn concurrent_large_batches_repay_loans_with_any_ids_once() {
     const REPAYMENTS_PER_LOAN: u128 = 6;
     let mut cluster = TestCluster::bootstrap(3, None).await;
     create_accounts_and_product(&cluster).await;
-    let loans: Vec<(u128, u128)> =
-        (1..=CUSTOMERS).flat_map(|customer| [(customer << 64 | 2, customer), (500 + customer, customer)]).collect();
-    let disbursements = (1..).zip(&loans).map(|(event, (loan, customer))| disbursement(event, *loan, *customer));
+    let loans: Vec<(u128, u128)> = (1..=CUSTOMERS)
+        .flat_map(|customer| [(customer << 64 | 2, customer), (500 + customer, customer)])
+        .collect();
+    let disbursements =
+        (1..).zip(&loans).map(|(event, (loan, customer))| disbursement(event, *loan, *customer));
     assert_eq!(statuses(&cluster, "disburse", disbursements.collect()).await, vec!["created"; loans.len()]);
     for index in 0..3 {
         cluster.stop(index).await;
@@ -207,15 +209,18 @@ async fn concurrent_large_batches_repay_loans_with_any_ids_once() {
     let repay = |batch: u128| {
         let unknown_loan = 999;
         let loan_ids = (0..REPAYMENTS_PER_LOAN).flat_map(|_| loans.iter().map(|(loan, _)| *loan));
-        let events = (batch * 1_000..).zip([unknown_loan].into_iter().chain(loan_ids)).map(|(event, loan)| {
-            json!({"id": event.to_string(), "loan_id": loan.to_string(), "amount": "10"})
-        });
+        let events = (batch * 1_000..).zip([unknown_loan].into_iter().chain(loan_ids)).map(
+            |(event, loan)| json!({"id": event.to_string(), "loan_id": loan.to_string(), "amount": "10"}),
+        );
         statuses(&cluster, "repay", events.collect())
     };
     for _attempt in 0..2 {
         for statuses in futures_util::future::join_all((1..=BATCHES).map(repay)).await {
             assert!(["loan_not_found", "id_already_failed"].contains(&statuses[0].as_str()), "{statuses:?}");
-            assert!(statuses[1..].iter().all(|status| status == "created" || status == "exists"), "{statuses:?}");
+            assert!(
+                statuses[1..].iter().all(|status| status == "created" || status == "exists"),
+                "{statuses:?}"
+            );
         }
         for customer in 1..=CUSTOMERS {
             let expected = 2 * (5_000 - BATCHES * REPAYMENTS_PER_LOAN * 10);

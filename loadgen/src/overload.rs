@@ -114,7 +114,7 @@ impl fmt::Display for OverloadReport {
 /// The outcome of one command.
 #[derive(Clone, Copy)]
 enum CommandOutcome {
-    Timely,
+    WithinDeadline,
     Late,
     Shed,
     /// The command may or may not have been executed.
@@ -124,7 +124,7 @@ enum CommandOutcome {
 /// The number of commands by outcome, and the time until the last response.
 #[derive(Default)]
 struct OutcomeCounts {
-    timely: u64,
+    within_deadline: u64,
     late: u64,
     shed: u64,
     unknown: u64,
@@ -133,7 +133,7 @@ struct OutcomeCounts {
 
 impl OutcomeCounts {
     fn add_counts(&mut self, other: &Self) {
-        self.timely += other.timely;
+        self.within_deadline += other.within_deadline;
         self.late += other.late;
         self.shed += other.shed;
         self.unknown += other.unknown;
@@ -142,7 +142,7 @@ impl OutcomeCounts {
 
     fn record_outcome(&mut self, outcome: Result<CommandOutcome, tokio::task::JoinError>) {
         match outcome.unwrap_or(CommandOutcome::Unknown) {
-            CommandOutcome::Timely => self.timely += 1,
+            CommandOutcome::WithinDeadline => self.within_deadline += 1,
             CommandOutcome::Late => self.late += 1,
             CommandOutcome::Shed => self.shed += 1,
             CommandOutcome::Unknown => self.unknown += 1,
@@ -181,7 +181,7 @@ async fn connect(address: &str, batch: u32) -> LoadResult<SendCommand> {
         Box::pin(async move {
             match tokio::time::timeout(RESPONSE_TIMEOUT, client.submit(message)).await {
                 Ok(Ok(reply)) if !are_all_created(reply.get_ref()) => CommandOutcome::Unknown,
-                Ok(Ok(_)) if due.elapsed() <= GOODPUT_DEADLINE => CommandOutcome::Timely,
+                Ok(Ok(_)) if due.elapsed() <= GOODPUT_DEADLINE => CommandOutcome::WithinDeadline,
                 Ok(Ok(_)) => CommandOutcome::Late,
                 Ok(Err(status)) if default_code(status.code()) == ErrorCode::Overloaded => {
                     CommandOutcome::Shed
@@ -252,7 +252,7 @@ fn verify(
     let accounts = admin.accounts(ids)?;
     let posted: u128 = accounts.iter().flatten().map(|account| account.credits_posted.get()).sum();
     let transfers = |commands: u64| u128::from(commands) * u128::from(batch);
-    let acknowledged = transfers(phases.iter().map(|counts| counts.timely + counts.late).sum());
+    let acknowledged = transfers(phases.iter().map(|counts| counts.within_deadline + counts.late).sum());
     let unknown = transfers(phases.iter().map(|counts| counts.unknown).sum());
     if acknowledged == 0 || !(acknowledged..=acknowledged + unknown).contains(&posted) {
         faults.push(format!(
@@ -309,14 +309,14 @@ pub fn run(
         if round == 0 {
             (memory_before, terms_before) = (peak_memory(), terms()?);
         }
-        let capacity = rate(counts.timely + counts.late, counts.elapsed);
+        let capacity = rate(counts.within_deadline + counts.late, counts.elapsed);
         if capacity > 0.0 {
             progress.step("overload", 1);
             let interval = Duration::from_secs_f64(f64::from(plan.batch) / (OVERLOAD_FACTOR * capacity));
             open.add_counts(&admin.block_on(offer_load(&mut send, plan, Some(interval))));
         }
     }
-    let capacity = rate(closed.timely + closed.late, closed.elapsed);
+    let capacity = rate(closed.within_deadline + closed.late, closed.elapsed);
     if capacity <= 0.0 {
         return Err(LoadError::Process("no command was acknowledged".to_owned()));
     }
@@ -327,9 +327,11 @@ pub fn run(
     if !faults.is_empty() {
         return Ok(OverloadReport { faults, ..OverloadReport::default() });
     }
-    let offered =
-        rate(open.timely + open.late + open.shed + open.unknown, plan.duration * ROUNDS_PER_LOAD_MODE);
-    let goodput = rate(open.timely, open.elapsed);
+    let offered = rate(
+        open.within_deadline + open.late + open.shed + open.unknown,
+        plan.duration * ROUNDS_PER_LOAD_MODE,
+    );
+    let goodput = rate(open.within_deadline, open.elapsed);
     let is_fully_offered = offered >= 0.95 * OVERLOAD_FACTOR * capacity;
     Ok(OverloadReport {
         verified: true,

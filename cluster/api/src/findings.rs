@@ -81,7 +81,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Creates a finding without fields.
+    /// Creates a finding that names no node or shard.
     pub fn new(code: FindingCode, message: String) -> Self {
         Self { code, node: None, shard: None, message }
     }

@@ -277,7 +277,7 @@ impl Connection for Network {
             }
             sender
                 .complete(with_code(Box::pin(send(&client, &command))).await.map_err(ConnectionError::from));
-            // There may be no command waiting behind this one.
+            // The send fails if no later command is waiting, which is harmless.
             let _send_result = done.map(|done: oneshot::Sender<()>| done.send(()));
         });
         Ok(PendingReply::Remote(Box::new(receiver)))

@@ -10,8 +10,8 @@ use maud::{Markup, html};
 pub(crate) enum StatusColour {
     Neutral,
     Good,
-    Careful,
-    Serious,
+    Warning,
+    Severe,
     Bad,
 }
 
@@ -20,8 +20,8 @@ impl StatusColour {
     pub(crate) const fn of_days_past_due(days: u32) -> Self {
         match days {
             0 => Self::Good,
-            1..=30 => Self::Careful,
-            31..=90 => Self::Serious,
+            1..=30 => Self::Warning,
+            31..=90 => Self::Severe,
             91.. => Self::Bad,
         }
     }
@@ -30,8 +30,8 @@ impl StatusColour {
     pub(crate) fn from_status_name(name: &str) -> Self {
         match name {
             "normal" | "kept" => Self::Good,
-            "special_mention" => Self::Careful,
-            "substandard" => Self::Serious,
+            "special_mention" => Self::Warning,
+            "substandard" => Self::Severe,
             "doubtful" | "loss" | "written_off" | "charged_off" | "broken" => Self::Bad,
             _ => Self::Neutral,
         }
@@ -41,8 +41,8 @@ impl StatusColour {
         match self {
             Self::Neutral => "neutral",
             Self::Good => "good",
-            Self::Careful => "careful",
-            Self::Serious => "serious",
+            Self::Warning => "careful",
+            Self::Severe => "serious",
             Self::Bad => "bad",
         }
     }

@@ -129,7 +129,7 @@ impl BytesReader {
         self.ensure_remaining(8)?;
         Ok(self.0.get_u64_le())
     }
-    fn count(&mut self, limit: u32) -> io::Result<u32> {
+    fn bounded_count(&mut self, limit: u32) -> io::Result<u32> {
         let count = self.u32()?;
         if count > limit { Err(malformed_message_error("count exceeds its limit")) } else { Ok(count) }
     }
@@ -154,17 +154,17 @@ impl BytesReader {
     }
     pub(crate) fn membership(&mut self) -> io::Result<Membership> {
         let mut configs = Vec::new();
-        for _config in 0..self.count(REPLICAS_PER_GROUP_MAX)? {
+        for _config in 0..self.bounded_count(REPLICAS_PER_GROUP_MAX)? {
             let mut config = BTreeSet::new();
-            for _node in 0..self.count(REPLICAS_PER_GROUP_MAX)? {
+            for _node in 0..self.bounded_count(REPLICAS_PER_GROUP_MAX)? {
                 config.insert(self.u64()?);
             }
             configs.push(config);
         }
         let mut nodes = BTreeMap::new();
-        for _node in 0..self.count(REPLICAS_PER_GROUP_MAX)? {
+        for _node in 0..self.bounded_count(REPLICAS_PER_GROUP_MAX)? {
             let node = self.u64()?;
-            let length = self.count(ADDRESS_BYTES_MAX)?;
+            let length = self.bounded_count(ADDRESS_BYTES_MAX)?;
             let address = String::from_utf8(self.take_bytes(length)?.to_vec())
                 .map_err(|_| malformed_message_error("address is not valid UTF-8"))?;
             nodes.insert(node, Peer { address });
@@ -273,7 +273,7 @@ pub(crate) fn decode_append_request(message: Bytes) -> io::Result<AppendEntriesR
     let mut reader = BytesReader(message);
     let (vote, prev_log_id, leader_commit) =
         (reader.vote()?, reader.optional_log_id()?, reader.optional_log_id()?);
-    let count = reader.count(ENTRIES_MAX)?;
+    let count = reader.bounded_count(ENTRIES_MAX)?;
     let mut headers = Vec::new();
     for _entry in 0..count {
         headers.push((reader.log_id()?, reader.u16()?, reader.u64()?, reader.u32()?));
@@ -325,7 +325,7 @@ pub(crate) fn encode_idle_groups(groups: &[IdleGroup]) -> FrameBody {
 pub(crate) fn decode_idle_groups(message: Bytes) -> io::Result<Vec<IdleGroup>> {
     let mut reader = BytesReader(message);
     let mut groups = Vec::new();
-    for _group in 0..reader.count(IDLE_GROUPS_MAX)? {
+    for _group in 0..reader.bounded_count(IDLE_GROUPS_MAX)? {
         let (group, term) = (GroupId(reader.u32()?), reader.u64()?);
         groups.push(IdleGroup {
             group,
@@ -348,7 +348,7 @@ pub(crate) fn encode_group_ids(groups: &[GroupId]) -> FrameBody {
 
 pub(crate) fn decode_group_ids(message: Bytes) -> io::Result<Vec<GroupId>> {
     let mut reader = BytesReader(message);
-    let count = reader.count(IDLE_GROUPS_MAX)?;
+    let count = reader.bounded_count(IDLE_GROUPS_MAX)?;
     let groups = (0..count).map(|_| reader.u32().map(GroupId)).collect::<io::Result<Vec<_>>>()?;
     reader.expect_end()?;
     Ok(groups)

@@ -84,9 +84,9 @@ impl StateMachine for HashingStateMachine {
     fn commit_deferral_predicate(&self) -> fen_raft::DeferCommitNotificationFn {
         |entry_batch| entry_batch.body == DEFERRABLE_BODY
     }
-    fn checkpoint(&mut self, mark: SnapshotMetadata) -> io::Result<CheckpointProgress> {
+    fn checkpoint(&mut self, snapshot_meta: SnapshotMetadata) -> io::Result<CheckpointProgress> {
         let bytes: Vec<u8> = [self.count.to_le_bytes(), self.hash.to_le_bytes()].concat();
-        let state_snapshot = StateSnapshot { meta: mark, content: Arc::new(Bytes::from(bytes)) };
+        let state_snapshot = StateSnapshot { meta: snapshot_meta, content: Arc::new(Bytes::from(bytes)) };
         *self.stored_snapshot.lock().unwrap() = Some(state_snapshot.clone());
         Ok(CheckpointProgress::Complete(state_snapshot))
     }

@@ -111,7 +111,7 @@ pub struct DirectoryMachine {
     latest: u64,
     log_time: LogTime,
     published: watch::Sender<Arc<Directory>>,
-    mark: SnapshotMetadata,
+    snapshot_meta: SnapshotMetadata,
     disk: Arc<dyn Disk>,
     path: PathBuf,
 }
@@ -152,7 +152,7 @@ impl DirectoryMachine {
             latest: 0,
             log_time: LogTime::default(),
             published,
-            mark: SnapshotMetadata::default(),
+            snapshot_meta: SnapshotMetadata::default(),
             disk,
             path,
         };
@@ -184,7 +184,7 @@ impl DirectoryMachine {
     fn load(&mut self, bytes: &[u8]) -> io::Result<()> {
         let stored = parse_stored_directory(bytes)?;
         let position = stored.term.zip(stored.index).map(|(term, index)| LogPosition { term, index });
-        self.mark = SnapshotMetadata { position, membership: Bytes::from(stored.membership) };
+        self.snapshot_meta = SnapshotMetadata { position, membership: Bytes::from(stored.membership) };
         (self.applied, self.latest) = (position, stored.log_time);
         self.log_time.observe(self.latest);
         let bytes = HEXLOWER
@@ -199,11 +199,11 @@ impl DirectoryMachine {
         Ok(())
     }
 
-    fn encode_state(&self, mark: &SnapshotMetadata) -> Vec<u8> {
+    fn encode_state(&self, snapshot_meta: &SnapshotMetadata) -> Vec<u8> {
         let stored = StoredDirectory {
-            term: mark.position.map(|position| position.term),
-            index: mark.position.map(|position| position.index),
-            membership: mark.membership.to_vec(),
+            term: snapshot_meta.position.map(|position| position.term),
+            index: snapshot_meta.position.map(|position| position.index),
+            membership: snapshot_meta.membership.to_vec(),
             directory: self.directory.clone(),
             batches: HEXLOWER.encode(&self.batches.to_bytes()),
             submitted: self.submitted.clone(),
@@ -350,10 +350,10 @@ impl DirectoryBackup {
 
     /// Writes the state to a node's disk, so that the node starts from it as one of these replicas.
     pub(crate) fn write(&self, disk: Arc<dyn Disk>, members: &Members) -> io::Result<()> {
-        let mark = SnapshotMetadata::bootstrap(members)?;
+        let snapshot_meta = SnapshotMetadata::bootstrap(members)?;
         let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(DIRECTORY_STATE_DIR))?;
         machine.load(&serde_json::to_vec(&self.0)?)?;
-        machine.write(&machine.encode_state(&mark))
+        machine.write(&machine.encode_state(&snapshot_meta))
     }
 }
 
@@ -376,7 +376,7 @@ fn parse_stored_directory(bytes: &[u8]) -> io::Result<StoredDirectory> {
 
 impl StateMachine for DirectoryMachine {
     fn meta(&self) -> SnapshotMetadata {
-        self.mark.clone()
+        self.snapshot_meta.clone()
     }
 
     /// Returns an empty response on success, or the reason for a rejection. A registry command returns the
@@ -422,17 +422,22 @@ impl StateMachine for DirectoryMachine {
         }
     }
 
-    fn checkpoint(&mut self, mark: SnapshotMetadata) -> io::Result<CheckpointProgress> {
-        let bytes = self.encode_state(&mark);
+    fn checkpoint(&mut self, snapshot_meta: SnapshotMetadata) -> io::Result<CheckpointProgress> {
+        let bytes = self.encode_state(&snapshot_meta);
         self.write(&bytes)?;
-        self.mark = mark.clone();
-        Ok(CheckpointProgress::Complete(StateSnapshot { meta: mark, content: Arc::new(Bytes::from(bytes)) }))
+        self.snapshot_meta = snapshot_meta.clone();
+        Ok(CheckpointProgress::Complete(StateSnapshot {
+            meta: snapshot_meta,
+            content: Arc::new(Bytes::from(bytes)),
+        }))
     }
 
     fn state_snapshot(&mut self) -> io::Result<Option<StateSnapshot>> {
         let bytes = self.read()?;
-        Ok(bytes
-            .map(|bytes| StateSnapshot { meta: self.mark.clone(), content: Arc::new(Bytes::from(bytes)) }))
+        Ok(bytes.map(|bytes| StateSnapshot {
+            meta: self.snapshot_meta.clone(),
+            content: Arc::new(Bytes::from(bytes)),
+        }))
     }
 
     fn install(&mut self, state_snapshot: StateSnapshot) -> io::Result<()> {
@@ -511,11 +516,12 @@ mod tests {
             assert!(error.contains("newer release"), "{error}");
         }
 
-        let mark = SnapshotMetadata { position: Some(position), membership: Bytes::from_static(b"us") };
-        machine.checkpoint(mark.clone()).unwrap();
+        let snapshot_meta =
+            SnapshotMetadata { position: Some(position), membership: Bytes::from_static(b"us") };
+        machine.checkpoint(snapshot_meta.clone()).unwrap();
         let stored = machine.payment_file_registry().clone();
         let (reopened, changes) = DirectoryMachine::open(disk, Path::new("d")).unwrap();
-        assert_eq!((reopened.meta(), changes.borrow().clone()), (mark, directory));
+        assert_eq!((reopened.meta(), changes.borrow().clone()), (snapshot_meta, directory));
         assert_eq!((reopened.payment_file_registry(), reopened.clock), (&stored, 91));
     }
 

@@ -42,7 +42,7 @@ pub(crate) enum NodeState {
     /// The node can take replicas and leaderships.
     Up,
     /// The node responds and keeps its replicas and leaderships, but is assigned no new ones.
-    Unfit,
+    Unschedulable,
     /// The node does not respond, and may come back.
     Down,
     /// The node has not responded for so long that its replicas are replaced.
@@ -79,13 +79,13 @@ pub(crate) enum MovePurpose {
 
 impl NodeState {
     pub(crate) fn is_responsive(self) -> bool {
-        matches!(self, Self::Up | Self::Unfit)
+        matches!(self, Self::Up | Self::Unschedulable)
     }
 
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Up => "up",
-            Self::Unfit => "unfit",
+            Self::Unschedulable => "unfit",
             Self::Down => "down",
             Self::Lost => "lost",
         }

@@ -121,8 +121,8 @@ fn restore_shard_in_memory(
     pages: &[u8],
     segments: &[Vec<u8>],
 ) -> io::Result<ShardLedger> {
-    let shard_folder = ShardDir::open(Arc::new(MemoryDisk::new()), PathBuf::from("trial"))?;
-    let (mut store, journal) = (shard_folder.open_checkpoint_store()?, shard_folder.open_journal()?);
+    let shard_directory = ShardDir::open(Arc::new(MemoryDisk::new()), PathBuf::from("trial"))?;
+    let (mut store, journal) = (shard_directory.open_checkpoint_store()?, shard_directory.open_journal()?);
     for (segment, bytes) in contents.segments.iter().zip(segments) {
         let installed = journal.install_segment(segment.number, &segment.hash, bytes);
         installed.map_err(io::Error::other)?;
@@ -132,5 +132,5 @@ fn restore_shard_in_memory(
         draft.put_page(page.id, bytes).map_err(io::Error::other)?;
     }
     draft.finish(&contents.header).map_err(io::Error::other)?;
-    restore_ledger(group, behaviour_max, &shard_folder.open_checkpoint_store()?, &Arc::new(journal))
+    restore_ledger(group, behaviour_max, &shard_directory.open_checkpoint_store()?, &Arc::new(journal))
 }

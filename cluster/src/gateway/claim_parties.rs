@@ -5,7 +5,7 @@
 //! **Limits.** Changes between the query and the operation are not detected. A transfer with recourse is a
 //! promise to pay, but the limits and rules that apply to such a promise within one shard are not checked.
 
-use super::receivables::{as_receivable_command, new_holder};
+use super::receivables::{as_receivable_command, new_receivable_holder};
 use super::{CallContext, Gateway, malformed_response};
 use crate::directory::Directory;
 use crate::error::ServeError;
@@ -38,7 +38,7 @@ impl ReceivableParties {
 
     /// Returns the reason to reject an operation, checking in the same order as a single shard does.
     fn rejection_status(&self, operation: &ReceivableOrder) -> Option<Status> {
-        let recipient = new_holder(operation)?;
+        let recipient = new_receivable_holder(operation)?;
         if self.restricting_customer_state(recipient) == Some(CustomerState::Closed.name()) {
             return Some(Status::CustomerIsClosed);
         }

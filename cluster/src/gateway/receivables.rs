@@ -52,7 +52,7 @@ pub(super) fn referenced_accounts(order: &AgreementOrder) -> Vec<AccountId> {
 }
 
 /// Returns the account that will hold a part.
-pub(super) fn new_holder(order: &ReceivableOrder) -> Option<AccountId> {
+pub(super) fn new_receivable_holder(order: &ReceivableOrder) -> Option<AccountId> {
     order.act.new_holder()
 }
 
@@ -127,16 +127,16 @@ impl Gateway {
                 order.account_id = *debtor;
             }
         }
-        let receivables = orders
-            .iter()
-            .filter_map(|order| Some((order.account_id, new_holder(as_receivable_command(order)?)?)));
+        let receivables = orders.iter().filter_map(|order| {
+            Some((order.account_id, new_receivable_holder(as_receivable_command(order)?)?))
+        });
         let accounts: BTreeSet<u128> =
             receivables.flat_map(|(debtor, holder)| [debtor.get(), holder.get()]).collect();
         let ledgers = self.fetch_account_currencies(accounts, call).await?;
         for order in &mut orders {
             let debtor = order.account_id;
             let AgreementAction::Receivable(order) = &mut order.act else { continue };
-            let Some(holder) = new_holder(order) else { continue };
+            let Some(holder) = new_receivable_holder(order) else { continue };
             let ledger = ledgers.get(&holder.get());
             order.act.mark_remote_holder(ledger.is_some() && ledger == ledgers.get(&debtor.get()));
         }

@@ -69,7 +69,7 @@ pub struct ShardMachine {
     number: u32,
     /// The newest behaviour version that this binary supports.
     behaviour_max: u16,
-    shard_folder: ShardDir,
+    shard_directory: ShardDir,
     books: ShardLedger,
     tracker: Arc<CrossShardTracker>,
     sealer: ChunkSealer,
@@ -116,11 +116,11 @@ impl ShardMachine {
         number: u32,
         behaviour_max: u16,
         executor: Executor,
-        shard_folder: ShardDir,
+        shard_directory: ShardDir,
         disk_space: &DiskSpace,
     ) -> io::Result<Self> {
-        let journal = Arc::new(shard_folder.open_journal()?);
-        Self::open_with_journal(number, behaviour_max, executor, (shard_folder, journal), disk_space)
+        let journal = Arc::new(shard_directory.open_journal()?);
+        Self::open_with_journal(number, behaviour_max, executor, (shard_directory, journal), disk_space)
             .inspect(Self::release_memory_after_split)
     }
 
@@ -136,10 +136,10 @@ impl ShardMachine {
         number: u32,
         behaviour_max: u16,
         executor: Executor,
-        (shard_folder, journal): (ShardDir, Arc<Journal>),
+        (shard_directory, journal): (ShardDir, Arc<Journal>),
         disk_space: &DiskSpace,
     ) -> io::Result<Self> {
-        let mut store = shard_folder.open_checkpoint_store()?;
+        let mut store = shard_directory.open_checkpoint_store()?;
         let books = restore_ledger(number, behaviour_max, &store, &journal)?;
         let meta = read_snapshot_mark(store.header())?;
         let current_checkpoint = store.current();
@@ -162,7 +162,7 @@ impl ShardMachine {
             executor,
             number,
             behaviour_max,
-            shard_folder,
+            shard_directory,
             books,
             tracker,
             sealer,
@@ -388,7 +388,7 @@ impl ShardMachine {
         let journal = self.books.shard().journal().clone();
         let header = CheckpointHeader::read_from_prefix(self.current_checkpoint.header());
         let (header, _meta) = header.map_err(|_| io::Error::other("the checkpoint header is truncated"))?;
-        let disk = self.shard_folder.disk().clone();
+        let disk = self.shard_directory.disk().clone();
         Ok(ShardSnapshot::new(self.current_checkpoint.clone(), journal, header.book.chunk, disk))
     }
 
@@ -551,11 +551,11 @@ impl StateMachine for ShardMachine {
         let is_full = |error: &io::Error| install::is_disk_full(error.kind());
         let journal = self.books.shard().journal().clone();
         let unpacked = self.disk_space.retry_while_full(is_full, || {
-            let next = self.shard_folder.next_checkpoint_dir()?;
+            let next = self.shard_directory.next_checkpoint_dir()?;
             install::unpack_snapshot(&*state_snapshot.content, &next, &journal, None).map(|()| next)
         });
         let next = unpacked.unwrap_or_else(|| Err(io::ErrorKind::StorageFull.into()))?;
-        next.activate(&self.shard_folder)?;
+        next.activate(&self.shard_directory)?;
         let shared = (self.proposer_hints.clone(), self.tracker.clone());
         let (observer, repairer, failures) =
             (self.observer.take(), self.repairer.take(), self.failures.clone());

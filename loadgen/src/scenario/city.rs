@@ -77,7 +77,7 @@ struct CityMonthSimulation<'a> {
     lending: &'a LendingRun<'a>,
     salaries: PhaseStats,
     loans: PhaseStats,
-    evenings: PhaseStats,
+    purchases: PhaseStats,
     saturday: PhaseStats,
     closed: Vec<DayEndStats>,
     gap_ms: Option<f64>,
@@ -94,7 +94,7 @@ pub(super) fn run_month(
         lending,
         salaries: PhaseStats::new("salaries"),
         loans: PhaseStats::new("further loans"),
-        evenings: PhaseStats::new("purchases"),
+        purchases: PhaseStats::new("purchases"),
         saturday: PhaseStats::new("shopping evening"),
         closed: Vec::new(),
         gap_ms: None,
@@ -138,7 +138,7 @@ impl CityMonthSimulation<'_> {
         } else {
             let first = april_day % DAILY_SHOPPER_ONE_IN;
             let count = (lending.plan.loans + DAILY_SHOPPER_ONE_IN - 1 - first) / DAILY_SHOPPER_ONE_IN;
-            (&mut self.evenings, BorrowerRange { first, step: DAILY_SHOPPER_ONE_IN, count })
+            (&mut self.purchases, BorrowerRange { first, step: DAILY_SHOPPER_ONE_IN, count })
         };
         send(lending, &lending.build_commands(BorrowerAction::Shop, today, shoppers), tally, stats)?;
         self.closed.push(lending.close(today)?);
@@ -202,7 +202,7 @@ impl CityMonthSimulation<'_> {
 
     fn fill_report(&self, report: &mut RunReport, elapsed: Duration) {
         summarize_day_ends(report, &self.closed);
-        let all_stats = [&self.salaries, &self.loans, &self.evenings, &self.saturday];
+        let all_stats = [&self.salaries, &self.loans, &self.purchases, &self.saturday];
         report.phases = all_stats.iter().map(|stats| stats.to_phase()).collect();
         let day_end_time: Duration = self.closed.iter().map(|day| day.elapsed).sum();
         report.phases.push(Phase {

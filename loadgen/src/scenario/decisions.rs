@@ -105,7 +105,7 @@ impl DecisionDriver<'_> {
             let features = parse_application(line.as_bytes(), 1, &mut reader, &edge);
             let features = features.map_err(|errors| LoadError::Process(errors.to_message()))?;
             let (_, outcome) = self.service.decide(&features, &mut scratch).map_err(|error| match error {
-                CommandError::Books(error) => error.into(),
+                CommandError::Ledger(error) => error.into(),
                 CommandError::Field { .. } | CommandError::InvalidResponse(_) => {
                     LoadError::Process(error.to_string())
                 }

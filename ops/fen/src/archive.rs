@@ -25,7 +25,7 @@ const CLUSTER_ARCHIVE_TIMEOUT: Duration = Duration::from_mins(4);
   fen archive --endpoint 127.0.0.1:7001 --certificates fen-dev --before 2024-01-01 --to /mnt/cold
 
 History is kept in segments, files that never change. Each is copied, verified and synced to disk before the original is deleted, so the
-command can be interrupted and repeated. Books find moved segments through the link `journal/archive` in the data directory. While the other
+command can be interrupted and repeated. The ledger finds moved segments through the link `journal/archive` in the data directory. While the other
 disk is missing, only what is on it cannot be read.
 
 On a cluster every node moves its own segments. With --to they go below that directory, such as the mount of another disk, which must exist on

@@ -115,7 +115,7 @@ struct BatchStatusArguments {
     /// The file's message id [default: all files].
     message_id: Option<String>,
     #[command(flatten)]
-    place: PaymentFilesLocation,
+    location: PaymentFilesLocation,
 }
 
 /// Report the result of each item of a file.
@@ -132,7 +132,7 @@ struct BatchResultArguments {
     #[arg(long, value_name = "NAME")]
     initiator: Option<String>,
     #[command(flatten)]
-    place: PaymentFilesLocation,
+    location: PaymentFilesLocation,
     /// The format.
     #[arg(long, value_enum, default_value_t = ResultFormat::Csv, alias = "form")]
     format: ResultFormat,
@@ -171,7 +171,7 @@ struct ApproveOrCancelFileArguments {
     #[arg(long, value_name = "NAME")]
     initiator: Option<String>,
     #[command(flatten)]
-    place: PaymentFilesLocation,
+    location: PaymentFilesLocation,
     /// The person who releases or cancels it.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = user_name_parser())]
     by: String,
@@ -186,7 +186,7 @@ struct RunDueFilesArguments {
     #[arg(long, value_name = "RULES.toml")]
     rules: Option<PathBuf>,
     #[command(flatten)]
-    place: PaymentFilesLocation,
+    location: PaymentFilesLocation,
 }
 
 /// Runs the command.
@@ -195,7 +195,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Check(arguments) => check::run(arguments, json),
         Command::Submit(arguments) => submit::run(arguments, json),
         Command::Status(arguments) => {
-            let bank = arguments.place.open_existing()?;
+            let bank = arguments.location.open_existing()?;
             let entries = bank
                 .payment_files()
                 .files_by_message_id(arguments.message_id.as_deref())
@@ -203,7 +203,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             if let (Some(id), true) = (&arguments.message_id, entries.is_empty()) {
                 return Err(unknown_payment_file_failure(id));
             }
-            let now = arguments.place.allows_concurrent_runs().then(|| SystemClock.now());
+            let now = arguments.location.allows_concurrent_runs().then(|| SystemClock.now());
             print_stdout(&if json {
                 output::format_json_lines(&entries)
             } else {
@@ -213,7 +213,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         Command::Result(arguments) => run_result_command(arguments),
         Command::Release(arguments) => {
-            let bank = arguments.place.open_existing()?;
+            let bank = arguments.location.open_existing()?;
             let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
             let command = BatchOrder::Release { key: entry.file.key, by: arguments.by.clone() };
             resume_file(
@@ -223,7 +223,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             )
         }
         Command::Cancel(arguments) => {
-            let bank = arguments.place.open_existing()?;
+            let bank = arguments.location.open_existing()?;
             let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
             let command = BatchOrder::Cancel { key: entry.file.key, by: arguments.by.clone() };
             let entry = bank.payment_files().send_command(&command).map_err(payment_files_failure)?;
@@ -336,10 +336,10 @@ fn file_failure(name: &Path, error: PaymentFilesError) -> Failure {
         PaymentFilesError::Rejected(status) => batch_status_failure(status),
         PaymentFilesError::Unknown => unknown_payment_file_failure(&name.display().to_string()),
         // The caller is not authorised, and nothing was executed.
-        PaymentFilesError::Books(LedgerError::Rejected(rejected)) => {
+        PaymentFilesError::Ledger(LedgerError::Rejected(rejected)) => {
             Failure::rejected(rejected.message).with_code(rejected.code)
         }
-        PaymentFilesError::Books(error) => {
+        PaymentFilesError::Ledger(error) => {
             Failure::unreachable(error.to_string()).with_help(text!("cli-batch-completed-work-is-saved-run"))
         }
         PaymentFilesError::Stopped(error) => Failure::unreachable(translate!(
@@ -442,7 +442,7 @@ fn execute_file(
 }
 
 fn run_result_command(arguments: &BatchResultArguments) -> Result<Exit, Failure> {
-    let bank = arguments.place.open_existing()?;
+    let bank = arguments.location.open_existing()?;
     let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     write_result(&bank, &entry, arguments.format, arguments.out.as_deref())?;
     Ok(Exit::Done)
@@ -482,7 +482,7 @@ pub(crate) fn write_atomically(
 }
 
 fn run_due_files_command(arguments: &RunDueFilesArguments, json: bool) -> Result<Exit, Failure> {
-    let bank = arguments.place.open_existing()?;
+    let bank = arguments.location.open_existing()?;
     let (exit, _next_on) =
         execute_due_payment_files(&bank, &load_processing_rules(arguments.rules.as_deref())?, json)?;
     Ok(exit)

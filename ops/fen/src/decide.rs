@@ -194,7 +194,7 @@ impl<'b> CreditApplicationDecider<'b> {
     ) -> Result<Result<(String, bool), ApplicationLineErrors>, Failure> {
         let (decision, recorded) = match self.credit.decide(case, scratch) {
             Ok(decided) => decided,
-            Err(CommandError::Books(ConnectionError::Rejected(rejected))) => {
+            Err(CommandError::Ledger(ConnectionError::Rejected(rejected))) => {
                 return Ok(Err(ApplicationLineErrors::new(number, "", rejected.message)));
             }
             Err(error) => return Err(error.into()),

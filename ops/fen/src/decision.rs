@@ -28,7 +28,7 @@ use std::path::PathBuf;
   fen decision withdraw 0192f0a1-0000-7000-8000-000000000001 --account 1001 --data ./books")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    what: DecisionCommand,
+    command: DecisionCommand,
 }
 
 #[derive(Subcommand, Debug)]
@@ -81,7 +81,7 @@ struct WithdrawConsentArguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    match &arguments.what {
+    match &arguments.command {
         DecisionCommand::Check(arguments) => check_recorded_decisions(arguments, json),
         DecisionCommand::Show(arguments) => show_decision(arguments, json),
         DecisionCommand::Withdraw(arguments) => withdraw_consent(arguments, json),

@@ -159,7 +159,7 @@ impl From<fen_json::FieldError> for Failure {
 impl From<CommandError> for Failure {
     fn from(error: CommandError) -> Self {
         match error {
-            CommandError::Books(error) => error.into(),
+            CommandError::Ledger(error) => error.into(),
             CommandError::Field { .. } => Self::rejected(error.to_string()),
             CommandError::InvalidResponse(_) => Self::unreachable(error.to_string()),
         }

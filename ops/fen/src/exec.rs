@@ -39,7 +39,7 @@ pub(crate) const IN_MEMORY_CLOCK_START: Timestamp = Timestamp::new(1_577_836_800
 #[command(after_help = help::render_help_text())]
 pub(crate) struct Arguments {
     #[command(flatten)]
-    place: ExecLedgerArguments,
+    location: ExecLedgerArguments,
     /// Print whole numbers that can pass 2^53 as strings, for JavaScript and other languages whose numbers are doubles
     #[arg(long, value_name = "FORM")]
     numbers: Option<LargeIntegerFormat>,
@@ -135,7 +135,7 @@ fn execute_lines(
     input: &mut impl BufRead,
     output: &mut impl Write,
 ) -> Result<Exit, Failure> {
-    let location = &arguments.place;
+    let location = &arguments.location;
     // Every read of an embedded ledger is a snapshot.
     let books: Arc<dyn Connection> = if arguments.snapshot && !location.books.endpoint.is_empty() {
         Arc::new(connect_with_snapshot_reads(&cluster_args(&location.books), DEFAULT_TIMEOUT)?)

@@ -105,7 +105,7 @@ fn read_rates(chart: &Chart, path: &Path) -> Result<ExchangeRates, Failure> {
 impl From<AccountingError> for Failure {
     fn from(error: AccountingError) -> Self {
         match error {
-            AccountingError::Books(error) => error.into(),
+            AccountingError::Ledger(error) => error.into(),
             AccountingError::Rejected { message, help } => {
                 let failure = Self::rejected(i18n::render(&message)).with_help(i18n::render(&help));
                 // The argument is the status name, spelled with spaces.

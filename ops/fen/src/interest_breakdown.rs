@@ -186,7 +186,7 @@ pub(crate) fn as_json(calculation: &InterestBreakdown, currency: Currency) -> Va
 /// Converts an error in reporting a deposit's interest to a command failure.
 pub(crate) fn interest_failure(error: InterestError) -> Failure {
     match error {
-        InterestError::Books(error) => Failure::from(error),
+        InterestError::Ledger(error) => Failure::from(error),
         error @ InterestError::NotADeposit => Failure::not_found(error.to_string())
             .with_help(text!("cli-common-fen-deposit-open-makes-it-deposit-account")),
         error @ InterestError::Terms(_) => Failure::rejected(error),

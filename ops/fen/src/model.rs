@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 A model is a scorecard in TOML, or a boosted-tree model saved by LightGBM's save_model.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    what: ModelCommand,
+    command: ModelCommand,
 }
 
 #[derive(Subcommand, Debug)]
@@ -53,7 +53,7 @@ struct CheckModelArguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    match &arguments.what {
+    match &arguments.command {
         ModelCommand::Check(arguments) => check_model(arguments, json),
         ModelCommand::Score(arguments) => score::run(arguments, json),
     }

@@ -39,7 +39,7 @@ pub(crate) struct Arguments {
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
     #[command(flatten)]
-    place: ExecLedgerArguments,
+    location: ExecLedgerArguments,
 }
 
 #[derive(Subcommand, Debug)]
@@ -53,7 +53,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return show::run(show, json);
     }
     let products: Vec<Value> = arguments.files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
-    let connection = arguments.place.open()?;
+    let connection = arguments.location.open()?;
     let mut rejected = None;
     for (file, product) in arguments.files.iter().zip(&products) {
         let warnings = if json {
@@ -71,7 +71,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             }
             Ok(status) => {
                 print_stdout(
-                    &(describe_omitted_terms(product) + &describe_outcome(file, status, &arguments.place)),
+                    &(describe_omitted_terms(product) + &describe_outcome(file, status, &arguments.location)),
                 )?;
                 for warning in &warnings {
                     print_warning(file, warning);

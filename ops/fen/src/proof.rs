@@ -36,7 +36,7 @@ use std::path::{Path, PathBuf};
   fen proof check 4711.tlog-proof --key retail.key.pub")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    what: ProofCommand,
+    command: ProofCommand,
 }
 
 #[derive(Subcommand, Debug)]
@@ -49,7 +49,7 @@ enum ProofCommand {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    match &arguments.what {
+    match &arguments.command {
         ProofCommand::Key(arguments) => key::run(arguments, json),
         ProofCommand::Digest(arguments) => digest::run(arguments, json),
         ProofCommand::Make(arguments) => make::run(arguments, json),

@@ -32,7 +32,7 @@ On a cluster a cross-shard payment is shown once, from payer to payee. Exits 1 i
 rest is searched.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    what: SearchCommand,
+    command: SearchCommand,
 }
 
 #[derive(Subcommand, Debug)]
@@ -188,7 +188,7 @@ impl SearchPage {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    match &arguments.what {
+    match &arguments.command {
         SearchCommand::Transfers(request) => search_transfers(request, json),
         SearchCommand::Accounts(request) => search_accounts(request, json),
     }

@@ -39,7 +39,7 @@ fn propagate_connection_error<T>(
     result: Result<T, AccountingError>,
 ) -> Result<Result<T, AccountingError>, ConnectionError> {
     match result {
-        Err(AccountingError::Books(error)) => Err(error),
+        Err(AccountingError::Ledger(error)) => Err(error),
         other => Ok(other),
     }
 }
@@ -49,7 +49,7 @@ fn render_accounting_error(error: &AccountingError) -> Markup {
     let language = MessageCatalog::current().language;
     let text = match error {
         AccountingError::Rejected { message, .. } => message.render(language, str::to_owned),
-        AccountingError::Books(_) | AccountingError::Corrupt(_) => error.to_string(),
+        AccountingError::Ledger(_) | AccountingError::Corrupt(_) => error.to_string(),
     };
     layout::render_message(MessageSeverity::Error, &html! { p role="alert" { (text) } })
 }

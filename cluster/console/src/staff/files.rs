@@ -77,7 +77,7 @@ pub(super) async fn with_payment_files<T: Send + 'static>(
 fn file_error_to_page_error(page_error: &PaymentFilesError) -> Error {
     match page_error {
         PaymentFilesError::Unknown => Error::not_found(page_error.to_string()),
-        PaymentFilesError::Books(_) | PaymentFilesError::Stopped(_) => {
+        PaymentFilesError::Ledger(_) | PaymentFilesError::Stopped(_) => {
             Error::service_unavailable(page_error.to_string())
         }
         PaymentFilesError::Store(_) | PaymentFilesError::Repeats(_) | PaymentFilesError::Write(_) => {
@@ -362,7 +362,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
         match &entered {
             // A retry may succeed, so keep the upload.
             Err(
-                PaymentFilesError::Books(_)
+                PaymentFilesError::Ledger(_)
                 | PaymentFilesError::Stopped(_)
                 | PaymentFilesError::Store(FileStoreError::Io(..)),
             ) => {

@@ -61,7 +61,7 @@ impl From<CommandError> for ActionError {
     fn from(error: CommandError) -> Self {
         match error {
             CommandError::Field { field, reason } => Self::FormError(FormError { field, message: reason }),
-            CommandError::Books(error) => Self::Ledger(error),
+            CommandError::Ledger(error) => Self::Ledger(error),
             CommandError::InvalidResponse(message) => Self::Ledger(ConnectionError::Unreachable(message)),
         }
     }

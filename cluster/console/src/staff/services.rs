@@ -72,14 +72,14 @@ impl From<PaymentFilesError> for ServiceError {
     fn from(error: PaymentFilesError) -> Self {
         let code = match &error {
             PaymentFilesError::Unknown => ErrorCode::NotFound,
-            PaymentFilesError::Books(LedgerError::Rejected(rejected))
+            PaymentFilesError::Ledger(LedgerError::Rejected(rejected))
             | PaymentFilesError::Stopped(RunError::Ledger(LedgerError::Rejected(rejected))) => rejected.code,
             PaymentFilesError::Store(FileStoreError::Io(_, cause))
                 if cause.kind() == std::io::ErrorKind::StorageFull =>
             {
                 ErrorCode::DiskFull
             }
-            PaymentFilesError::Books(_) | PaymentFilesError::Stopped(_) => ErrorCode::Unavailable,
+            PaymentFilesError::Ledger(_) | PaymentFilesError::Stopped(_) => ErrorCode::Unavailable,
             PaymentFilesError::Store(_)
             | PaymentFilesError::Repeats(_)
             | PaymentFilesError::Rejected(_)

@@ -15,8 +15,8 @@ fn healthy_placement(zones: &[Option<&str>], shards: Vec<PlacedShard>) -> Cluste
 
 /// Generates clusters whose replicas are crowded onto the first nodes, as after nodes have joined.
 fn placement_strategy(is_healthy: bool) -> impl Strategy<Value = ClusterPlacement> {
-    use NodeState::{Down, Lost, Unfit, Up};
-    let states = if is_healthy { vec![Up] } else { vec![Up, Up, Up, Up, Up, Unfit, Down, Lost] };
+    use NodeState::{Down, Lost, Unschedulable, Up};
+    let states = if is_healthy { vec![Up] } else { vec![Up, Up, Up, Up, Up, Unschedulable, Down, Lost] };
     let nodes = prop::collection::vec((select(states), any::<Index>()), 1..12);
     let shards = prop::collection::vec((any::<[Index; 5]>(), 0..12_u8), 1..20);
     (nodes, shards, 0..5_usize, select(vec![3_usize, 5]), 3..12_usize).prop_map(

@@ -43,7 +43,7 @@ fn describe_spending_rule(rule: &Value, ledger: u32) -> String {
 }
 
 /// Converts a new rule to the JSON form in which the ledger reports existing ones.
-fn rule_to_json(rule: &SpendingRule) -> Value {
+fn spending_rule_to_json(rule: &SpendingRule) -> Value {
     json!({
         "payees": rule.payees.iter().map(ToString::to_string).collect::<Vec<_>>(),
         "payee_codes": rule.payee_codes.iter().map(ToString::to_string).collect::<Vec<_>>(),
@@ -84,7 +84,7 @@ impl VisibleAccountsAndLoans {
                 )]
             }
             AgreementAction::SetRule(rule) => {
-                let after = describe_spending_rule(&rule_to_json(rule), ledger);
+                let after = describe_spending_rule(&spending_rule_to_json(rule), ledger);
                 vec![build_effect(
                     format!("spending rule of {name}"),
                     self.describe_current_rule(account, ledger),

@@ -114,7 +114,7 @@ impl BalancerTimers {
         } else if self.is_down(node) {
             NodeState::Down
         } else if is_skewed || attempts.any(|(_, (count, _))| *count >= MOVE_ATTEMPTS_MAX) {
-            NodeState::Unfit
+            NodeState::Unschedulable
         } else {
             NodeState::Up
         }
@@ -195,7 +195,7 @@ impl ReconcilerRound<'_> {
             let state = self.timers.node_state(*id, &offsets);
             let is_leaving = state == NodeState::Up && directory.leaving.contains(id);
             let zone = directory.zone_of(*id).map(str::to_owned);
-            (*id, PlacedNode { zone, state: if is_leaving { NodeState::Unfit } else { state } })
+            (*id, PlacedNode { zone, state: if is_leaving { NodeState::Unschedulable } else { state } })
         };
         let hold = directory.balancer.hold.as_ref();
         let shards = directory.shards.iter().map(|shard| PlacedShard {

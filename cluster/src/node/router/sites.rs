@@ -22,13 +22,13 @@ impl ShardRouter {
     /// Returns the fence of the site that has taken over from this one, according to the archive or the
     /// cluster directory.
     pub(crate) fn site_fence(&self) -> Option<SiteFence> {
-        self.directory.borrow().fence.clone().or_else(|| self.sites.archive_fence())
+        self.directory.borrow().fence.clone().or_else(|| self.sites.fence_read_from_archive())
     }
 
     /// Returns the reason why this site rejects writes, or `None` if it accepts them.
     pub(crate) fn read_only_reason(&self) -> Option<String> {
         let by_directory = self.directory.borrow().read_only_reason();
-        by_directory.or_else(|| self.sites.archive_fence().map(|fence| fence.rejection_message()))
+        by_directory.or_else(|| self.sites.fence_read_from_archive().map(|fence| fence.rejection_message()))
     }
 
     /// Whether the fence is in effect on every shard. If it is, this node's log time is later than every write.

@@ -122,7 +122,9 @@ impl SiteFencePoller {
     }
 
     async fn check_archive_for_fence(&self) {
-        let Some(disk) = self.archive.clone().filter(|_| self.site_state().archive_fence().is_none()) else {
+        let Some(disk) =
+            self.archive.clone().filter(|_| self.site_state().fence_read_from_archive().is_none())
+        else {
             return;
         };
         let path = cluster_dir(self.cluster).join(FENCE_FILE_NAME);
@@ -146,7 +148,7 @@ impl SiteFencePoller {
             let directory = self.router.directory();
             if let Some(fence) = self
                 .site_state()
-                .archive_fence()
+                .fence_read_from_archive()
                 .filter(|_| directory.is_initialised() && directory.fence.is_none())
             {
                 let change = DirectoryChange::Site(Box::new(SiteChange::Fence(fence)));

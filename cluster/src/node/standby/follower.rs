@@ -76,7 +76,7 @@ pub(crate) struct StandbyReplicator {
     /// The latest log time seen in the archive, and when it last advanced.
     newest: (u64, Instant),
     /// Why the archive cannot be applied to its end, according to the last read.
-    obstacle: Option<String>,
+    blocker: Option<String>,
     /// Why the promotion in progress cannot complete.
     promotion_blocked: Option<String>,
     /// When progress was last reported to the primary.
@@ -107,7 +107,7 @@ impl StandbyReplicator {
             fenced_at: None,
             fence_error: String::new(),
             newest: (0, Instant::now()),
-            obstacle: None,
+            blocker: None,
             promotion_blocked: None,
             reported_at: Instant::now(),
             next_copy: None,
@@ -133,7 +133,7 @@ impl StandbyReplicator {
                 error
             } else {
                 self.logs.clear();
-                (self.fenced_at, self.obstacle, self.promotion_blocked) = (None, None, None);
+                (self.fenced_at, self.blocker, self.promotion_blocked) = (None, None, None);
                 String::new()
             };
             if !error.is_empty() {
@@ -145,7 +145,7 @@ impl StandbyReplicator {
             let delay = if error.is_empty() { REPLICATION_ROUND_INTERVAL } else { RETRY_DELAY };
             self.site_state().set_replication_error(error);
             let is_accepted = directory.standby.as_ref().is_some_and(|standby| standby.accepts_data_loss);
-            let data_loss = self.obstacle.as_ref().or(self.promotion_blocked.as_ref());
+            let data_loss = self.blocker.as_ref().or(self.promotion_blocked.as_ref());
             self.site_state().set_data_loss(data_loss.filter(|_| !is_accepted).cloned().unwrap_or_default());
             if directory.standby.is_some() {
                 tokio::time::sleep(delay).await;
@@ -164,7 +164,7 @@ impl StandbyReplicator {
         let opened = fen_objects::open_archive(&standby.archive);
         let opened =
             opened.map_err(|source| StandbyError::OpenArchive { archive: standby.archive.clone(), source });
-        self.obstacle = opened.as_ref().err().map(ToString::to_string);
+        self.blocker = opened.as_ref().err().map(ToString::to_string);
         Ok((self.archive.insert(opened?).clone(), cluster))
     }
 
@@ -208,7 +208,7 @@ impl StandbyReplicator {
         }
         // Fencing the primary is irreversible, so it is postponed while the takeover is known to lose data, unless
         // the operators have accepted the loss.
-        if is_promoted && (self.obstacle.is_none() || standby.accepts_data_loss) {
+        if is_promoted && (self.blocker.is_none() || standby.accepts_data_loss) {
             self.fence_other_site(&disk, cluster, standby, term).await?;
         }
         let entered = if let Ok(Some(round)) = &read {
@@ -242,7 +242,7 @@ impl StandbyReplicator {
             reached: standby.reached,
             newest: self.newest.0,
             stopped_at,
-            obstacle: self.obstacle.as_deref(),
+            blocker: self.blocker.as_deref(),
             archive_interval: interval,
             since_fence: self.fenced_at.map_or(Duration::ZERO, |at| at.elapsed()),
             since_activity: self.newest.1.elapsed(),
@@ -290,7 +290,7 @@ impl StandbyReplicator {
             written_at: self.router.clocks().system_time(),
             reached: standby.reached,
             error: error.to_owned(),
-            data_loss: self.obstacle.clone().unwrap_or_default(),
+            data_loss: self.blocker.clone().unwrap_or_default(),
         };
         let writer = self.router.node().0;
         // A read-only archive can still be followed; `fen cluster fence` then needs the standby's address.
@@ -393,10 +393,10 @@ impl StandbyReplicator {
             Ok((logs, (until, complete_until), parts, splits, has_any))
         };
         let read = self.run_blocking(read).await;
-        self.obstacle = read.as_ref().err().map(|error| format!("the archive cannot be read: {error}"));
+        self.blocker = read.as_ref().err().map(|error| format!("the archive cannot be read: {error}"));
         let (logs, (until, complete_until), parts, splits, has_any) = read?;
         (self.logs, self.next_copy) = (logs, splits.copy);
-        self.awaited_split = splits.awaited.map(|group| (group, complete_until));
+        self.awaited_split = splits.pending_child_shard.map(|group| (group, complete_until));
         let newest = self.logs.values().map(ArchivedLogReader::newest_log_time).max().unwrap_or(0);
         if newest > self.newest.0 {
             self.newest = (newest, Instant::now());
@@ -404,10 +404,10 @@ impl StandbyReplicator {
         if !has_any {
             // Otherwise an unmounted directory would look like an idle site.
             let error = StandbyError::EmptyArchive { archive: standby.archive.clone() };
-            self.obstacle = Some(error.to_string());
+            self.blocker = Some(error.to_string());
             return Err(error);
         }
-        let split = splits.obstacle.map(|reason| (reason, splits.limit.is_some_and(|limit| until >= limit)));
+        let split = splits.blocker.map(|reason| (reason, splits.limit.is_some_and(|limit| until >= limit)));
         self.check_replication_blockers(split, parts.is_empty())?;
         Ok((!parts.is_empty()).then_some(ReplicationRound { until, parts }))
     }
@@ -430,7 +430,7 @@ impl StandbyReplicator {
             ))
         });
         let split_reason = split.map(|(reason, _)| reason.to_string());
-        self.obstacle = split_reason.or_else(|| blocked.as_ref().map(ToString::to_string)).or(gap);
+        self.blocker = split_reason.or_else(|| blocked.as_ref().map(ToString::to_string)).or(gap);
         let reached_split =
             split.and_then(|(reason, is_reached)| is_reached.then_some(StandbyError::Split(reason)));
         if let Some(error) = reached_split.or(blocked).filter(|_| is_stopped) {

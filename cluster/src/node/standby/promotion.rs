@@ -28,7 +28,7 @@ pub(super) struct PrimaryStateEvidence<'a> {
     /// The log time at which the primary stopped, if it has confirmed the fence.
     pub(super) stopped_at: Option<u64>,
     /// Why the archive cannot be applied to its end.
-    pub(super) obstacle: Option<&'a str>,
+    pub(super) blocker: Option<&'a str>,
     /// The primary's `every_seconds`.
     pub(super) archive_interval: Option<Duration>,
     /// The time since the fence was written; zero if it was not.
@@ -79,8 +79,8 @@ impl PrimaryStateEvidence<'_> {
         if self.stopped_at.is_some_and(|stopped_at| self.reached >= stopped_at) {
             return PromotionDecision::TakeOver;
         }
-        if let Some(obstacle) = self.obstacle {
-            return PromotionDecision::Blocked(obstacle.to_owned());
+        if let Some(blocker) = self.blocker {
+            return PromotionDecision::Blocked(blocker.to_owned());
         }
         let (silence, timeout) =
             (self.primary_down_timeout(), self.primary_down_timeout().saturating_add(CONFIRMATION_TIMEOUT));
@@ -158,7 +158,7 @@ mod tests {
     fn promotion_with_known_data_loss_needs_explicit_acceptance() {
         let long = silent_primary_evidence(3_600);
         for evidence in [
-            PrimaryStateEvidence { obstacle: Some("a gap"), ..long },
+            PrimaryStateEvidence { blocker: Some("a gap"), ..long },
             PrimaryStateEvidence { stopped_at: Some(102 * SECOND_NS), ..long },
             PrimaryStateEvidence { since_activity: Duration::ZERO, ..long },
             PrimaryStateEvidence { since_activity: Duration::from_mins(10), ..long },

@@ -19,9 +19,9 @@ pub(super) struct SplitConstraints {
     /// The copy of a parent shard that the standby has yet to make.
     pub(super) copy: Option<SplitCopyOrigin>,
     /// The new shard of the split whose outcome the standby is waiting for.
-    pub(super) awaited: Option<u32>,
+    pub(super) pending_child_shard: Option<u32>,
     /// Why the standby cannot get past `limit`.
-    pub(super) obstacle: Option<SplitReplicationBlocker>,
+    pub(super) blocker: Option<SplitReplicationBlocker>,
     /// For each new shard, the log time before which its own log changes nothing.
     pub(super) idle_until: BTreeMap<u32, u64>,
 }
@@ -37,7 +37,7 @@ impl SplitConstraints {
         let mut outlook = Self::default();
         let (Some(standby), Some(log)) = (&directory.standby, logs.get(&0)) else { return outlook };
         let (undecided, mut behaviour) = (directory.shard_of_pending_split(), directory.behaviour);
-        outlook.awaited = undecided.filter(|_| undecided != abandoned);
+        outlook.pending_child_shard = undecided.filter(|_| undecided != abandoned);
         for (time, entry) in log.buffered_entries() {
             let Some(Ok(change)) = entry.entry_batch().map(|batch| DirectoryChange::decode(&batch.body))
             else {
@@ -57,14 +57,16 @@ impl SplitConstraints {
                 Some(SplitEvent::Copied(copy)) => {
                     outlook.idle_until.entry(copy.group).or_insert(time);
                     if undecided == Some(copy.group) {
-                        (outlook.copy, outlook.awaited) = (Some(copy), None);
+                        (outlook.copy, outlook.pending_child_shard) = (Some(copy), None);
                     }
                 }
-                Some(SplitEvent::Done(group)) if undecided == Some(group) => outlook.awaited = None,
+                Some(SplitEvent::Done(group)) if undecided == Some(group) => {
+                    outlook.pending_child_shard = None;
+                }
                 Some(_) | None => {}
             }
         }
-        if outlook.awaited.is_some() {
+        if outlook.pending_child_shard.is_some() {
             outlook.limit_replication_to_time(standby.reached);
         }
         if let Some(copy) = outlook.copy {
@@ -85,9 +87,9 @@ impl SplitConstraints {
         self.limit = Some(self.limit.map_or(time, |limit| limit.min(time)));
     }
 
-    fn block_replication_at_time(&mut self, time: u64, obstacle: SplitReplicationBlocker) {
+    fn block_replication_at_time(&mut self, time: u64, blocker: SplitReplicationBlocker) {
         self.limit_replication_to_time(time);
-        self.obstacle.get_or_insert(obstacle);
+        self.blocker.get_or_insert(blocker);
     }
 }
 

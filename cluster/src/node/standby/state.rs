@@ -10,7 +10,7 @@ use std::sync::{Mutex, PoisonError};
 #[derive(Default)]
 pub(crate) struct SiteState {
     /// The fence read from the archive. It takes effect before the cluster directory records it.
-    archive_fence: Mutex<Option<SiteFence>>,
+    fence_read_from_archive: Mutex<Option<SiteFence>>,
     /// The error that prevents replication from the other site, if this node is responsible for it.
     pub(super) error: Mutex<String>,
     /// The log time of this site's last change, once it is fenced.
@@ -25,12 +25,12 @@ pub(crate) struct SiteState {
 
 impl SiteState {
     /// Returns the fence found in the archive, if any.
-    pub(crate) fn archive_fence(&self) -> Option<SiteFence> {
-        self.archive_fence.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub(crate) fn fence_read_from_archive(&self) -> Option<SiteFence> {
+        self.fence_read_from_archive.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(super) fn set_archive_fence(&self, fence: SiteFence) {
-        *self.archive_fence.lock().unwrap_or_else(PoisonError::into_inner) = Some(fence);
+        *self.fence_read_from_archive.lock().unwrap_or_else(PoisonError::into_inner) = Some(fence);
     }
 
     /// Returns the current replication error.

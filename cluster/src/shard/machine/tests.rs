@@ -52,10 +52,16 @@ impl LatencyModel for NoJobDelay {
 /// Creates an empty shard that uses no threads.
 pub(crate) fn empty_test_machine() -> ShardMachine {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
-    let shard_folder = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap();
+    let shard_directory = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap();
     let executor = Executor::Tasks(Arc::new(NoJobDelay));
-    ShardMachine::open(1, ReleaseVersions::CURRENT.behaviour, executor, shard_folder, &DiskSpace::default())
-        .unwrap()
+    ShardMachine::open(
+        1,
+        ReleaseVersions::CURRENT.behaviour,
+        executor,
+        shard_directory,
+        &DiskSpace::default(),
+    )
+    .unwrap()
 }
 
 /// Applies a log entry with one command.

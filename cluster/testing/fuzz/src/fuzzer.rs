@@ -19,7 +19,7 @@ const BOUNDARY_VALUES: [u64; 8] = [0, 1, 0x7f, 0xff, 0xffff, 0x7fff_ffff, 0xffff
 #[derive(Clone, Copy, Debug)]
 pub enum StopCondition {
     /// Stop after this many inputs.
-    Tries(u64),
+    InputCount(u64),
     /// Stop after this duration.
     Time(Duration),
 }
@@ -41,7 +41,7 @@ pub fn fuzz_decoder(decoder: &FuzzTarget, seed: u64, until: StopCondition) -> Fu
     let mut result = FuzzResult { tries: 0, bytes: 0, crash: None };
     loop {
         let is_finished = match until {
-            StopCondition::Tries(tries) => result.tries >= tries,
+            StopCondition::InputCount(tries) => result.tries >= tries,
             StopCondition::Time(time) => started.elapsed() >= time,
         };
         if is_finished {
@@ -117,7 +117,7 @@ mod tests {
     #[test]
     fn no_decoder_panics() {
         for decoder in DECODERS {
-            let result = fuzz_decoder(decoder, 1, StopCondition::Tries(2_000));
+            let result = fuzz_decoder(decoder, 1, StopCondition::InputCount(2_000));
             assert!(result.crash.is_none(), "{}: {:?}", decoder.name, result.crash);
         }
     }
@@ -128,8 +128,9 @@ mod tests {
             assert!(bytes.first() != Some(&b'x'), "the injected one");
         }
         let buggy = FuzzTarget { name: "weak", decode: read, seeds: || vec![vec![b'y'; 8]] };
-        let (input, message) =
-            fuzz_decoder(&buggy, 1, StopCondition::Tries(100_000)).crash.expect("one flipped bit is enough");
+        let (input, message) = fuzz_decoder(&buggy, 1, StopCondition::InputCount(100_000))
+            .crash
+            .expect("one flipped bit is enough");
         assert_eq!((input[0], message.as_str()), (b'x', "the injected one"));
     }
 }

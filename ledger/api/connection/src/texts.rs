@@ -9,7 +9,7 @@ use std::fmt::Debug;
 /// A chunk of a payment file's remittance texts (the payers' messages to payees), to be uploaded to the nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RemittanceChunk {
-    /// The file's key.
+    /// The key that identifies the payment file.
     pub key: u128,
     /// Whether the file disburses or repays loans.
     pub has_loans: bool,

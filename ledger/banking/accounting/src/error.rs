@@ -9,7 +9,7 @@ use thiserror::Error;
 pub enum AccountingError {
     /// A request to the ledger failed.
     #[error(transparent)]
-    Books(#[from] ConnectionError),
+    Ledger(#[from] ConnectionError),
     /// The request cannot be fulfilled. Includes a remedy.
     #[error("{message}")]
     Rejected {
@@ -34,7 +34,7 @@ impl AccountingError {
         match self {
             Self::Rejected { help, .. } => Some(help.as_str()),
             Self::Corrupt(_) => Some("run `fen verify` for details"),
-            Self::Books(_) => None,
+            Self::Ledger(_) => None,
         }
     }
 }

@@ -54,7 +54,7 @@ impl BalanceCheckCounts {
     fn count_row(&mut self, checked: &BalanceCheckedRow) {
         self.rows += 1;
         match checked.agreement {
-            Some(RunningBalanceMatch::Agrees) => self.agree += 1,
+            Some(RunningBalanceMatch::Exact) => self.agree += 1,
             Some(RunningBalanceMatch::Rounded) => self.rounded += 1,
             Some(RunningBalanceMatch::Breaks) => self.breaks += 1,
             None => self.unprinted += 1,
@@ -211,9 +211,9 @@ mod tests {
         assert_eq!(
             comparison,
             [
-                RunningBalanceMatch::Agrees,
-                RunningBalanceMatch::Agrees,
-                RunningBalanceMatch::Agrees,
+                RunningBalanceMatch::Exact,
+                RunningBalanceMatch::Exact,
+                RunningBalanceMatch::Exact,
                 RunningBalanceMatch::Rounded,
                 RunningBalanceMatch::Breaks
             ]
@@ -228,7 +228,7 @@ mod tests {
         let checked =
             checker.check_day_balances(vec![sample_row(1, 0, 5, None), sample_row(2, 0, 5, Some(10))]);
         assert_eq!(checked[0].agreement, None);
-        assert_eq!(checked[1].agreement, Some(RunningBalanceMatch::Agrees));
+        assert_eq!(checked[1].agreement, Some(RunningBalanceMatch::Exact));
         assert_eq!(checker.counts().unprinted, 1);
     }
 
@@ -237,7 +237,7 @@ mod tests {
         let mut checker = BalanceChecker::new(RowOrder::AsInTheFile, 0, OpeningRule::FromTheFirstRow);
         let checked =
             checker.check_day_balances(vec![sample_row(1, 0, 5, Some(105)), sample_row(2, 0, 5, Some(-1))]);
-        assert_eq!(checked[0].agreement, Some(RunningBalanceMatch::Agrees));
+        assert_eq!(checked[0].agreement, Some(RunningBalanceMatch::Exact));
         assert_eq!(checked[1].agreement, Some(RunningBalanceMatch::Breaks));
         assert_eq!(checker.counts().below_zero, 1);
     }

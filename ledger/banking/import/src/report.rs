@@ -76,7 +76,7 @@ impl BalanceMismatchReport {
         let kind = match checked.agreement {
             Some(RunningBalanceMatch::Rounded) => "rounding",
             Some(RunningBalanceMatch::Breaks) => "break",
-            Some(RunningBalanceMatch::Agrees) | None => return Ok(()),
+            Some(RunningBalanceMatch::Exact) | None => return Ok(()),
         };
         let row = &checked.row;
         let printed = row.balance.unwrap_or_default();

@@ -28,7 +28,7 @@ pub(crate) struct AmountAndBalance {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum RunningBalanceMatch {
     /// They match exactly.
-    Agrees,
+    Exact,
     /// They differ by no more than the source's own rounding.
     Rounded,
     /// They differ by more: the order is ambiguous, or a row is missing.
@@ -38,7 +38,7 @@ pub(crate) enum RunningBalanceMatch {
 /// Classifies a difference relative to the source's rounding.
 pub(crate) fn classify_difference(difference: i128, rounding: i128) -> RunningBalanceMatch {
     match difference.unsigned_abs() {
-        0 => RunningBalanceMatch::Agrees,
+        0 => RunningBalanceMatch::Exact,
         size if size <= rounding.unsigned_abs() => RunningBalanceMatch::Rounded,
         _ => RunningBalanceMatch::Breaks,
     }
@@ -49,7 +49,7 @@ type MismatchCounts = (u32, u32);
 
 fn count_mismatches(balance_before: i128, row: AmountAndBalance, rounding: i128) -> MismatchCounts {
     match classify_difference(balance_before + row.amount - row.balance, rounding) {
-        RunningBalanceMatch::Agrees => (0, 0),
+        RunningBalanceMatch::Exact => (0, 0),
         RunningBalanceMatch::Rounded => (0, 1),
         RunningBalanceMatch::Breaks => (1, 0),
     }
@@ -179,7 +179,7 @@ mod tests {
         assert_eq!(order_by_running_balance(10, &day, 1), [1, 0]);
         assert_eq!(classify_difference(1, 1), RunningBalanceMatch::Rounded);
         assert_eq!(classify_difference(-2, 1), RunningBalanceMatch::Breaks);
-        assert_eq!(classify_difference(0, 0), RunningBalanceMatch::Agrees);
+        assert_eq!(classify_difference(0, 0), RunningBalanceMatch::Exact);
     }
 
     #[test]

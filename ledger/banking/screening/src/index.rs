@@ -33,7 +33,7 @@ struct NameCandidateFeatures {
     /// The significant words that are not remarks.
     required: u32,
     /// A set of the letters with which the words begin.
-    first_letters: u32,
+    initials_mask: u32,
     /// A bit set of the first letters of the words that can be initials.
     initials: u32,
 }
@@ -46,7 +46,7 @@ impl NameCandidateFeatures {
         Self {
             significant: name.significant,
             required: name.significant & !name.remarks,
-            first_letters: name.words().iter().fold(0, add),
+            initials_mask: name.words().iter().fold(0, add),
             initials: name.words().iter().filter(|word| word.is_initials()).fold(0, add),
         }
     }
@@ -57,8 +57,8 @@ impl NameCandidateFeatures {
         has_two(self.significant & marked)
             || has_two(other.significant & other_marked)
             || (self.required & !marked) | (other.required & !other_marked) == 0
-            || self.first_letters == other.first_letters
-            || (self.initials & other.first_letters) | (other.initials & self.first_letters) != 0
+            || self.initials_mask == other.initials_mask
+            || (self.initials & other.initials_mask) | (other.initials & self.initials_mask) != 0
     }
 }
 

@@ -55,7 +55,7 @@ pub enum InterestError {
     Terms(String),
     /// A request to the ledger failed.
     #[error(transparent)]
-    Books(#[from] ConnectionError),
+    Ledger(#[from] ConnectionError),
 }
 
 /// Parses a date from a response.

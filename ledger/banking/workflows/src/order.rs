@@ -55,7 +55,7 @@ pub enum CommandError {
     },
     /// The ledger request failed, or the command as a whole was rejected.
     #[error(transparent)]
-    Books(#[from] ConnectionError),
+    Ledger(#[from] ConnectionError),
     /// The response cannot be parsed.
     #[error("cannot parse the response: {0}")]
     InvalidResponse(String),

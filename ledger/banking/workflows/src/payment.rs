@@ -219,7 +219,7 @@ fn irreversible_reason(payment: &Transfer) -> Option<&'static str> {
 
 fn to_connection_error(error: AccountingError) -> ConnectionError {
     match error {
-        AccountingError::Books(error) => error,
+        AccountingError::Ledger(error) => error,
         AccountingError::Rejected { .. } | AccountingError::Corrupt(_) => {
             ConnectionError::invalid_request(error.to_string())
         }

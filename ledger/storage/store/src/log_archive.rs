@@ -527,7 +527,7 @@ mod tests {
         let (range, bytes) = encode(SAMPLE_OWNER, &sample_entries(&bodies));
         for after in 0..8 {
             for effect in
-                [InjectedFaultEffect::Fail, InjectedFaultEffect::Tear(after), InjectedFaultEffect::Halt]
+                [InjectedFaultEffect::Fail, InjectedFaultEffect::TornWrite(after), InjectedFaultEffect::Halt]
             {
                 let (disk, path) = (MemoryDisk::new(), Path::new("file"));
                 disk.inject_fault(InjectedFault { call: None, after, effect });

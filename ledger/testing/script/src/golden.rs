@@ -45,14 +45,14 @@ pub enum MismatchAction {
     /// Report an error.
     Check,
     /// Write the new output to the file.
-    Bless,
+    UpdateFile,
 }
 
 impl MismatchAction {
-    /// Returns `Bless` if `FEN_BLESS=1` is set, as it is by `cargo xtask bless`.
+    /// Returns `UpdateFile` if `FEN_BLESS=1` is set, as it is by `cargo xtask bless`.
     pub fn from_environment() -> Self {
         if std::env::var_os("FEN_BLESS").is_some_and(|value| value == "1") {
-            Self::Bless
+            Self::UpdateFile
         } else {
             Self::Check
         }
@@ -108,7 +108,7 @@ pub fn run_script<'s>(
     let sections = file::read(&text);
     let run = run::run(&sections, open(run::initial_time(&sections)))
         .map_err(|reason| ScriptError::Line { path: path.to_owned(), reason })?;
-    if blessing == MismatchAction::Bless {
+    if blessing == MismatchAction::UpdateFile {
         let blessed = file::write(&sections, &run.output);
         if blessed != text {
             fs::write(path, blessed).map_err(file)?;

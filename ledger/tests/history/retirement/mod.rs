@@ -172,7 +172,7 @@ fn failure_of_any_disk_call_loses_nothing_and_changes_no_status() {
         let effect = if after.is_multiple_of(2) {
             InjectedFaultEffect::Halt
         } else {
-            InjectedFaultEffect::Tear(after)
+            InjectedFaultEffect::TornWrite(after)
         };
         disk.inject_fault(InjectedFault { call: None, after, effect });
         let outcome = run(&mut replica);

@@ -27,12 +27,12 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "NAME")]
     initiator: Option<String>,
     #[command(flatten)]
-    place: PaymentFilesLocation,
+    location: PaymentFilesLocation,
 }
 
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let bank = arguments.place.open_existing()?;
+    let bank = arguments.location.open_existing()?;
     let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     if !entry.state.has_ended() {
         return Err(Failure::rejected(translate!(

@@ -52,7 +52,7 @@ enum StandingInstructionCommand {
   fen batch standing list --data ./books")]
     List {
         #[command(flatten)]
-        place: PaymentFilesLocation,
+        location: PaymentFilesLocation,
     },
     /// Cancel a standing instruction from the next business date on
     #[command(after_help = "Example:
@@ -64,7 +64,7 @@ enum StandingInstructionCommand {
         #[arg(long, value_name = "NAME", value_parser = user_name_parser())]
         by: String,
         #[command(flatten)]
-        place: PaymentFilesLocation,
+        location: PaymentFilesLocation,
     },
     /// Erase names and remittance information of a standing instruction
     #[command(after_help = "Example:
@@ -75,7 +75,7 @@ Payments already made keep their texts. Erase those per day: fen batch erase STA
         /// The instruction's name: its item's id in the file.
         name: String,
         #[command(flatten)]
-        place: PaymentFilesLocation,
+        location: PaymentFilesLocation,
     },
 }
 
@@ -99,7 +99,7 @@ struct CreateInstructionArguments {
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = user_name_parser())]
     by: String,
     #[command(flatten)]
-    place: PaymentFilesLocation,
+    location: PaymentFilesLocation,
 }
 
 const PERIOD_UNIT_NAMES: [(&str, PeriodUnit); 3] =
@@ -143,7 +143,7 @@ fn format_date(date: BusinessDate) -> String {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
         StandingInstructionCommand::Create(arguments) => create(arguments, json),
-        StandingInstructionCommand::List { place: location } => {
+        StandingInstructionCommand::List { location } => {
             let bank = location.open_existing()?;
             let instructions =
                 bank.payment_files().list_standing_instructions().map_err(payment_files_failure)?;
@@ -156,7 +156,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             })?;
             Ok(Exit::Done)
         }
-        StandingInstructionCommand::Cancel { name, by, place: location } => {
+        StandingInstructionCommand::Cancel { name, by, location } => {
             let status = location.open_existing()?.payment_files().cancel_standing_instruction(name, by);
             if let Err(PaymentFilesError::Rejected(status)) = &status {
                 let rejected = Failure::rejected(translate!(
@@ -176,7 +176,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             })?;
             Ok(Exit::Done)
         }
-        StandingInstructionCommand::Erase { name, place: location } => {
+        StandingInstructionCommand::Erase { name, location } => {
             let erased = location
                 .open_existing()?
                 .payment_files()
@@ -195,7 +195,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 fn create(arguments: &CreateInstructionArguments, json: bool) -> Result<Exit, Failure> {
     let path = &arguments.file;
     let processing_rules = load_processing_rules(arguments.rules.as_deref())?;
-    let bank = arguments.place.open()?;
+    let bank = arguments.location.open()?;
     let recurring = Recurrence {
         every: arguments.every,
         from: arguments.from,

@@ -33,7 +33,7 @@ pub(super) struct Arguments {
     #[command(flatten)]
     file: FileArguments,
     #[command(flatten)]
-    place: PaymentFilesLocation,
+    location: PaymentFilesLocation,
     /// The person who submits it. Another person may have to approve it.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = user_name_parser())]
     by: String,
@@ -52,7 +52,7 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let FileArguments { file: path, message_id, .. } = &arguments.file;
     let processing_rules = load_processing_rules(arguments.file.rules.as_deref())?;
-    let bank = arguments.place.open()?;
+    let bank = arguments.location.open()?;
     let bar = progress_bar_for(path);
     let on_step = |step: FileProgressEvent<'_>| show_progress(&bar, step);
     let (files, by) = (bank.payment_files().with_progress(&on_step), (&*arguments.by, message_id.as_deref()));
@@ -147,7 +147,7 @@ fn file_rejection(error: &PaymentFilesError) -> Option<FileError> {
         PaymentFilesError::Store(_)
         | PaymentFilesError::Rejected(_)
         | PaymentFilesError::Unknown
-        | PaymentFilesError::Books(_)
+        | PaymentFilesError::Ledger(_)
         | PaymentFilesError::Write(_) => None,
     }
 }

@@ -348,7 +348,7 @@ impl BackupDirectories {
 Copies of keys older than --key-days are deleted. After that, customers who were erased earlier cannot be read from any backup.")]
 pub(super) struct CustomerBackupArguments {
     #[command(flatten)]
-    folders: BackupDirectories,
+    directories: BackupDirectories,
     /// The retention period of key copies, in days.
     #[arg(long, value_name = "DAYS", default_value_t = KEY_BACKUP_RETENTION_DAYS)]
     key_days: u32,
@@ -359,8 +359,11 @@ pub(super) struct CustomerBackupArguments {
 /// Runs the [`CustomerBackupArguments`] command.
 pub(super) fn back_up_customer_file(options: &CustomerBackupArguments, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open()?;
-    let summary =
-        back_up(open_customer_file(&options.books)?.as_ref(), &options.folders.open()?, options.key_days)?;
+    let summary = back_up(
+        open_customer_file(&options.books)?.as_ref(),
+        &options.directories.open()?,
+        options.key_days,
+    )?;
     print_stdout(&if json {
         json!({"customers": summary.customers, "expired": summary.expired}).to_string() + "\n"
     } else {
@@ -384,7 +387,7 @@ Changes made since the backup are kept. For a cluster, specify the data director
 restarts.")]
 pub(super) struct CustomerRestoreArguments {
     #[command(flatten)]
-    folders: BackupDirectories,
+    directories: BackupDirectories,
     /// The data directory.
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
@@ -393,7 +396,7 @@ pub(super) struct CustomerRestoreArguments {
 /// Runs the [`CustomerRestoreArguments`] command.
 pub(super) fn restore(options: &CustomerRestoreArguments, json: bool) -> Result<Exit, Failure> {
     let restored =
-        put_back(&options.folders.open()?, &CustomerStore::new(options.data.join(CUSTOMER_FILE_DIR), 0))?;
+        put_back(&options.directories.open()?, &CustomerStore::new(options.data.join(CUSTOMER_FILE_DIR), 0))?;
     print_stdout(&if json {
         json!({ "customers": restored }).to_string() + "\n"
     } else {

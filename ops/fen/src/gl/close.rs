@@ -88,7 +88,7 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
         let rates = rates.as_deref().map(|path| super::read_rates(chart, path)).transpose()?;
         omissions = match omissions::check_period_end(books.as_ref(), chart, rates.as_ref(), period) {
             // Operators also close months, but may not read totals.
-            Err(AccountingError::Books(ConnectionError::Rejected(_))) => Vec::new(),
+            Err(AccountingError::Ledger(ConnectionError::Rejected(_))) => Vec::new(),
             result => result?,
         };
     }

@@ -22,7 +22,7 @@ A digest protects history from the moment when someone else has a copy of it. Di
 --digests, where `fen verify` and `fen proof make` find them. The signing key never leaves this machine.")]
 pub(super) struct Arguments {
     #[command(flatten)]
-    place: LedgerArguments,
+    location: LedgerArguments,
     /// With --endpoint: the directory with the digests.
     #[arg(long, value_name = "DIR", required_unless_present = "data", conflicts_with = "data")]
     digests: Option<PathBuf>,
@@ -42,7 +42,7 @@ pub(super) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let key = signing_key(&arguments.key)?;
-    match arguments.place.location() {
+    match arguments.location.location() {
         LedgerLocation::Directory(data) => sign_local_ledger_digest(arguments, data, &key, json),
         LedgerLocation::Cluster(connection) => {
             let digests_dir =

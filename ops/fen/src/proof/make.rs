@@ -38,7 +38,7 @@ With --who or --loan the file also has all records back to the last one that nam
 Exits 1 if nothing can be proved: no such transfer, not covered by the digest yet, or a history that does not match it.")]
 pub(super) struct Arguments {
     #[command(flatten)]
-    place: LedgerArguments,
+    location: LedgerArguments,
     /// With --endpoint: the directory with the digests.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["data", "digest"])]
     digests: Option<PathBuf>,
@@ -74,7 +74,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let text = match arguments.place.location() {
+    let text = match arguments.location.location() {
         LedgerLocation::Directory(data) => prove_on_local_ledger(arguments, data)?,
         LedgerLocation::Cluster(connection) => {
             prove_on_cluster(arguments, &ShardProofClient::new(&connection)?)?

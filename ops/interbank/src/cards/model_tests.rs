@@ -216,7 +216,7 @@ fn results_and_balances_follow_the_model() {
             }
             let rival = &messages[(index + rng.random_below(3)).min(messages.len() - 1)];
             let faults = if rng.random_below(4) == 0 {
-                vec![WriteFault::Overtake(rival.clone())]
+                vec![WriteFault::ServedByOtherInstance(rival.clone())]
             } else {
                 rng.random_faults()
             };

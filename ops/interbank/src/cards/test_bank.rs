@@ -36,7 +36,7 @@ pub(super) enum WriteFault {
     /// The response is lost, and the client sends the write again.
     Repeat,
     /// Another instance serves this message first.
-    Overtake(Value),
+    ServedByOtherInstance(Value),
 }
 
 /// A connection that consumes one fault with each write.
@@ -65,7 +65,7 @@ impl Connection for FaultyConnection {
             WriteFault::KillBefore => return killed,
             WriteFault::KillAfter => return self.submit(command)?.wait().and(killed),
             WriteFault::Repeat => drop(self.submit(command.clone())?.wait()?),
-            WriteFault::Overtake(message) => {
+            WriteFault::ServedByOtherInstance(message) => {
                 let (_, response) = send_to_new_instance(self.ledger.clone(), "POST", "/messages", &message);
                 self.overtaking_responses.lock().unwrap().push(response);
             }

@@ -92,7 +92,7 @@ async fn run_all_posting_scenarios(failure: Option<WriteFailure>) -> usize {
 #[tokio::test]
 async fn restart_before_or_after_any_posting_changes_no_balance() {
     assert_eq!(run_all_posting_scenarios(None).await, 25);
-    for failure in [WriteFailure::BeforeItIsApplied, WriteFailure::AfterItIsApplied] {
+    for failure in [WriteFailure::BeforeApply, WriteFailure::AfterApply] {
         assert_eq!(run_all_posting_scenarios(Some(failure)).await, 50);
     }
 }

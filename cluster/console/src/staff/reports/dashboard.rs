@@ -25,9 +25,9 @@ use maud::{Markup, html};
 /// The tone of each of the [`DAYS_PAST_DUE_BUCKETS`].
 const AGEING_BUCKET_COLOURS: [StatusColour; 6] = [
     StatusColour::Good,
-    StatusColour::Careful,
-    StatusColour::Serious,
-    StatusColour::Serious,
+    StatusColour::Warning,
+    StatusColour::Severe,
+    StatusColour::Severe,
     StatusColour::Bad,
     StatusColour::Bad,
 ];

@@ -17,7 +17,7 @@ const CHART_OF_ACCOUNTS_FILE: &str = "chart.toml";
 
 fn command_to_service_error(error: CommandError) -> ServiceError {
     match error {
-        CommandError::Books(error) => error.into(),
+        CommandError::Ledger(error) => error.into(),
         CommandError::Field { .. } => ServiceError::invalid_request(error.to_string()),
         CommandError::InvalidResponse(message) => ServiceError { code: ErrorCode::Unavailable, message },
     }
@@ -25,7 +25,7 @@ fn command_to_service_error(error: CommandError) -> ServiceError {
 
 fn accounting_to_service_error(error: AccountingError) -> ServiceError {
     match error {
-        AccountingError::Books(error) => error.into(),
+        AccountingError::Ledger(error) => error.into(),
         AccountingError::Rejected { .. } => ServiceError::invalid_request(error.to_string()),
         AccountingError::Corrupt(_) => {
             ServiceError { code: ErrorCode::Unavailable, message: error.to_string() }

@@ -62,7 +62,7 @@ enum OperationKind {
     /// She repays a loan, which is an existing obligation.
     Repays,
     /// No money moves.
-    Agrees,
+    NonMonetary,
 }
 
 acts! {
@@ -119,39 +119,39 @@ acts! {
     Recover: Repays,
     /// A negotiated settlement, of which she pays the agreed part.
     SettleLoan: Repays,
-    OpenLine: Agrees,
-    Charge: Agrees,
-    Waive: Agrees,
-    Reschedule: Agrees,
-    ChargeOff: Agrees,
-    WriteOff: Agrees,
-    SellLoan: Agrees,
-    WaiveDebt: Agrees,
-    OpenAccount: Agrees,
-    SetLimit: Agrees,
-    OpenDeposit: Agrees,
-    CloseDeposit: Agrees,
-    Reactivate: Agrees,
-    ValueTransfer: Agrees,
-    SetSweep: Agrees,
-    EndSweep: Agrees,
-    SetRule: Agrees,
-    EndRule: Agrees,
-    Hold: Agrees,
-    Release: Agrees,
-    SetCustomer: Agrees,
-    RecordDecision: Agrees,
-    WithdrawConsent: Agrees,
+    OpenLine: NonMonetary,
+    Charge: NonMonetary,
+    Waive: NonMonetary,
+    Reschedule: NonMonetary,
+    ChargeOff: NonMonetary,
+    WriteOff: NonMonetary,
+    SellLoan: NonMonetary,
+    WaiveDebt: NonMonetary,
+    OpenAccount: NonMonetary,
+    SetLimit: NonMonetary,
+    OpenDeposit: NonMonetary,
+    CloseDeposit: NonMonetary,
+    Reactivate: NonMonetary,
+    ValueTransfer: NonMonetary,
+    SetSweep: NonMonetary,
+    EndSweep: NonMonetary,
+    SetRule: NonMonetary,
+    EndRule: NonMonetary,
+    Hold: NonMonetary,
+    Release: NonMonetary,
+    SetCustomer: NonMonetary,
+    RecordDecision: NonMonetary,
+    WithdrawConsent: NonMonetary,
     /// Last November is closed to value dating.
-    ClosePeriod: Agrees,
+    ClosePeriod: NonMonetary,
     /// Last November is reopened.
-    ReopenPeriod: Agrees,
+    ReopenPeriod: NonMonetary,
     /// The bank posts an entry with a value date in last December.
-    EnterLate: Agrees,
+    EnterLate: NonMonetary,
     /// Anna confirms a receivable that she owes the shop.
-    ConfirmClaim: Agrees,
+    ConfirmClaim: NonMonetary,
     /// She assigns part of the receivable that the mill owes her.
-    PassPart: Agrees,
+    PassPart: NonMonetary,
 }
 
 /// Anna's state at the time of the operation. Her earlier reservations and payments were allowed when they
@@ -551,7 +551,7 @@ fn expected_changes(operation: CustomerAction, condition: CustomerCondition) -> 
         CustomerAction::Exchange => ObservedState {
             anna: -SIGNED_AMOUNT,
             bank: SIGNED_AMOUNT,
-            dollars: EXCHANGE_DOLLAR_AMOUNT.cast_signed(),
+            usd_balance: EXCHANGE_DOLLAR_AMOUNT.cast_signed(),
             used: SIGNED_AMOUNT,
             spent: (SIGNED_AMOUNT, 1),
             ..none

@@ -82,7 +82,7 @@ impl SimRun {
             }
             PlannedFault::DiskError { node, after_calls, torn } => {
                 let effect =
-                    if torn { InjectedFaultEffect::Tear(self.seed) } else { InjectedFaultEffect::Fail };
+                    if torn { InjectedFaultEffect::TornWrite(self.seed) } else { InjectedFaultEffect::Fail };
                 let call = Some(if torn { DiskCallKind::Write } else { DiskCallKind::Sync });
                 self.sim_cluster.hosts[node].disk.inject_fault(InjectedFault {
                     call,

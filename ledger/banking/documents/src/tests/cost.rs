@@ -38,10 +38,10 @@ impl DocumentChecker {
         bank.close_days_paying_on_time(0);
         for step in steps {
             use LoanStepKind::{
-                ChangePeriods, ChangeRate, DeferFar, Draw, MoveDueDate, Reprice, Restructure,
+                ChangePeriods, ChangeRate, Draw, LongDeferral, MoveDueDate, Reprice, Restructure,
             };
             let changes_terms =
-                [Draw, ChangeRate, ChangePeriods, MoveDueDate, Restructure, DeferFar, Reprice];
+                [Draw, ChangeRate, ChangePeriods, MoveDueDate, Restructure, LongDeferral, Reprice];
             if let LoanStepKind::Wait(days) = step.kind {
                 bank.close_days_paying_on_time(days);
             } else if changes_terms.contains(&step.kind) || bank.charges_fee(step) {

@@ -25,7 +25,7 @@ pub enum PaymentFilesError {
     Unknown,
     /// A request to the ledger failed.
     #[error(transparent)]
-    Books(#[from] LedgerError),
+    Ledger(#[from] LedgerError),
     /// Execution was interrupted. A retry resumes it.
     #[error(transparent)]
     Stopped(#[from] RunError),
@@ -40,7 +40,7 @@ impl PaymentFilesError {
     pub fn is_permission_denied(&self) -> bool {
         matches!(
             self,
-            Self::Books(LedgerError::Rejected(rejected)) | Self::Stopped(RunError::Ledger(LedgerError::Rejected(rejected)))
+            Self::Ledger(LedgerError::Rejected(rejected)) | Self::Stopped(RunError::Ledger(LedgerError::Rejected(rejected)))
                 if rejected.code == fen_connection::ErrorCode::PermissionDenied
         )
     }
@@ -48,7 +48,7 @@ impl PaymentFilesError {
 
 impl From<fen_connection::ConnectionError> for PaymentFilesError {
     fn from(error: fen_connection::ConnectionError) -> Self {
-        Self::Books(error.into())
+        Self::Ledger(error.into())
     }
 }
 

@@ -33,7 +33,7 @@ impl PaymentFiles<'_> {
         );
         let created = created.map_err(|error| match error {
             RunError::File(error) => FileStoreError::Rejected(error).into(),
-            RunError::Ledger(error) => PaymentFilesError::Books(error),
+            RunError::Ledger(error) => PaymentFilesError::Ledger(error),
             RunError::Rules(_) | RunError::Spool(_) => PaymentFilesError::Stopped(error),
         })?;
         if let Some(nodes) = &self.nodes {

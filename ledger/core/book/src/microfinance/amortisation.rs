@@ -22,7 +22,7 @@ pub(crate) struct ExpectedAmortisation {
     fee: u128,
     /// The daily payment. The last one is the remainder.
     pub(crate) payment: u128,
-    pub(crate) payments: u32,
+    pub(crate) payment_count: u32,
     /// The discount factor for one day, in fixed point.
     pub(crate) discount: u64,
 }
@@ -68,8 +68,8 @@ impl ExpectedAmortisation {
     pub(crate) fn with_discount_factor(terms: &TakingsTerms, disbursed_on: Day, discount: u64) -> Self {
         let (amount, fee) = (terms.amount.get(), terms.fee.get());
         let payment = terms.expected_daily_payment(disbursed_on).max(1);
-        let payments = u32::try_from(amount.saturating_add(fee).div_ceil(payment)).unwrap_or(u32::MAX);
-        Self { amount, fee, payment, payments, discount }
+        let payment_count = u32::try_from(amount.saturating_add(fee).div_ceil(payment)).unwrap_or(u32::MAX);
+        Self { amount, fee, payment, payment_count, discount }
     }
 
     /// Returns the sum of the first `count` payments.
@@ -79,10 +79,11 @@ impl ExpectedAmortisation {
 
     /// Returns the present value of the payments after the first `count`, in fixed point.
     fn present_value(&self, count: u32) -> u128 {
-        let before_last = self.payments.saturating_sub(1);
+        let before_last = self.payment_count.saturating_sub(1);
         let Some(level) = before_last.checked_sub(count) else { return 0 };
-        let last =
-            self.sum_of_first_payments(self.payments).saturating_sub(self.sum_of_first_payments(before_last));
+        let last = self
+            .sum_of_first_payments(self.payment_count)
+            .saturating_sub(self.sum_of_first_payments(before_last));
         let discount = u128::from(self.discount);
         let (power, sum) = discount_and_annuity_factors(discount, level);
         self.payment.saturating_mul(sum).saturating_add(last.saturating_mul(fixed_point_mul(power, discount)))

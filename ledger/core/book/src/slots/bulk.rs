@@ -59,7 +59,7 @@ pub(crate) struct BulkLoader {
     /// The buckets of each partition, or zero if the table is too small to have partitions.
     buckets: usize,
     /// The number of entries in each partition, including the staged ones.
-    lens: Vec<usize>,
+    lengths: Vec<usize>,
     staged: Vec<[u64; PARTITION_BUFFER_ENTRIES]>,
     /// Entries that did not fit their partition. A large table has none, because hashes are evenly distributed.
     overflow: Vec<u64>,
@@ -80,8 +80,8 @@ impl BulkLoader {
         let buckets = Some(index.entries.len() / PARTITION_COUNT)
             .filter(|buckets| *buckets >= PARTITION_BUFFER_ENTRIES);
         let partitions = buckets.map_or(0, |_| PARTITION_COUNT);
-        let (lens, staged) = (vec![0; partitions], vec![[0; PARTITION_BUFFER_ENTRIES]; partitions]);
-        Self { index, buckets: buckets.unwrap_or(0), lens, staged, overflow: Vec::new() }
+        let (lengths, staged) = (vec![0; partitions], vec![[0; PARTITION_BUFFER_ENTRIES]; partitions]);
+        Self { index, buckets: buckets.unwrap_or(0), lengths, staged, overflow: Vec::new() }
     }
 
     /// Adds hashes with their slots.
@@ -95,7 +95,7 @@ impl BulkLoader {
     fn push(&mut self, hash: u32, slot: u32) {
         let (partition, entry) =
             (usize::try_from(hash >> LOW_HASH_BITS).unwrap_or(0), pack_entry(hash, slot));
-        let Some(len) = self.lens.get_mut(partition).filter(|len| **len < self.buckets) else {
+        let Some(len) = self.lengths.get_mut(partition).filter(|len| **len < self.buckets) else {
             return self.overflow.push(entry);
         };
         let staged = &mut self.staged[partition];
@@ -111,7 +111,7 @@ impl BulkLoader {
     /// index is shrunk if it got far fewer entries than expected.
     pub(crate) fn finish(mut self, repeated_hashes: DuplicateHashPolicy) -> LoadedIndex {
         let UnplacedEntries { repeated, spilled } = self.build_hash_table(repeated_hashes);
-        self.index.len = self.lens.iter().sum::<usize>() - repeated.len() - spilled.len();
+        self.index.len = self.lengths.iter().sum::<usize>() - repeated.len() - spilled.len();
         let repeated = repeated.into_iter().map(|entry| (entry_hash(entry), entry_slot(entry))).collect();
         let mut loaded = LoadedIndex { index: self.index, repeated };
         for entry in spilled.into_iter().chain(self.overflow) {
@@ -129,18 +129,18 @@ impl BulkLoader {
             return UnplacedEntries::default();
         }
         let (buckets, shift) = (self.buckets, u32::BITS - self.index.bits);
-        let partitions = self.index.entries.chunks_exact_mut(buckets).zip(&self.lens);
+        let partitions = self.index.entries.chunks_exact_mut(buckets).zip(&self.lengths);
         for ((partition, len), staged) in partitions.zip(&self.staged) {
             let count = len % PARTITION_BUFFER_ENTRIES;
             partition[len - count..*len].copy_from_slice(&staged[..count]);
         }
         let arrange =
-            |table: &mut [u64], lens: &[usize]| arrange_partitions(table, lens, shift, repeated_hashes);
-        if self.lens.iter().sum::<usize>() < THREADED_ENTRIES_MIN {
-            return arrange(&mut self.index.entries, &self.lens);
+            |table: &mut [u64], lengths: &[usize]| arrange_partitions(table, lengths, shift, repeated_hashes);
+        if self.lengths.iter().sum::<usize>() < THREADED_ENTRIES_MIN {
+            return arrange(&mut self.index.entries, &self.lengths);
         }
         let (lower, upper) = self.index.entries.split_at_mut(buckets * PARTITION_COUNT / 2);
-        let (lower_lens, upper_lens) = self.lens.split_at(PARTITION_COUNT / 2);
+        let (lower_lens, upper_lens) = self.lengths.split_at(PARTITION_COUNT / 2);
         thread::scope(|scope| {
             let upper = scope.spawn(|| arrange(upper, upper_lens));
             let mut unplaced = arrange(lower, lower_lens);
@@ -155,15 +155,15 @@ impl BulkLoader {
 /// Moves the entries of consecutive partitions to their buckets. A hash shifted right by `shift` is its home bucket.
 fn arrange_partitions(
     table: &mut [u64],
-    lens: &[usize],
+    lengths: &[usize],
     shift: u32,
     repeated_hashes: DuplicateHashPolicy,
 ) -> UnplacedEntries {
-    let buckets = table.len() / lens.len();
+    let buckets = table.len() / lengths.len();
     let home = |entry: u64| usize::try_from(entry_hash(entry) >> shift).unwrap_or(0) & (buckets - 1);
     let (mut positions, mut entries, mut seen) = (vec![0_u32; buckets], Vec::new(), Vec::new());
     let mut unplaced = UnplacedEntries::default();
-    for (partition, len) in table.chunks_exact_mut(buckets).zip(lens) {
+    for (partition, len) in table.chunks_exact_mut(buckets).zip(lengths) {
         entries.clear();
         entries.extend_from_slice(&partition[..*len]);
         partition[..*len].fill(0);

@@ -58,7 +58,7 @@ fn model_terms() -> impl Strategy<Value = ModelTerms> {
     let numbers = (50_000..30_000_000_i128, 0..3_000_i32, 1..13_u16, 0..1_000_u32, 0..31_u32);
     let order = Just(Target::all().collect::<Vec<_>>()).prop_shuffle();
     (numbers, shape, any::<[bool; 3]>(), order).prop_map(|(numbers, shape, flags, order)| {
-        let (principal, day, periods, daily_millionths, late_tenths) = numbers;
+        let (principal, day, periods, daily_millionths, late_rate_tenths) = numbers;
         let number = |age| match age {
             Age::PastDue => 0,
             Age::Due => 1,
@@ -71,7 +71,7 @@ fn model_terms() -> impl Strategy<Value = ModelTerms> {
             shape,
             daily_millionths,
             half_even: flags[0],
-            late_tenths,
+            late_rate_tenths,
             vertical: flags[1],
             last_first: flags[2],
             order: order.iter().map(|target| (number(target.age), target.component)).collect(),
@@ -113,7 +113,7 @@ fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
         } else {
             InAdvance::NextInstalments
         },
-        penalty_multiple: Percent::new(u64::from(model_terms.late_tenths), 10),
+        penalty_multiple: Percent::new(u64::from(model_terms.late_rate_tenths), 10),
         funders,
         ..Product::default()
     }

@@ -33,7 +33,7 @@ pub(crate) struct ModelTerms {
     pub(crate) daily_millionths: u32,
     pub(crate) half_even: bool,
     /// The late interest rate in tenths of the normal rate.
-    pub(crate) late_tenths: u32,
+    pub(crate) late_rate_tenths: u32,
     pub(crate) vertical: bool,
     pub(crate) last_first: bool,
     /// The twelve allocation entries as (age, component). Age 0 is past due, 1 is due and 2 is in advance.
@@ -220,7 +220,7 @@ impl ModelTerms {
         for row in rows.iter_mut().filter(|row| row.due_on < day) {
             let overdue = row.outstanding(Component::Principal);
             if overdue > 0 {
-                let multiple = integer(i128::from(self.late_tenths)) / integer(10);
+                let multiple = integer(i128::from(self.late_rate_tenths)) / integer(10);
                 row.late_interest += integer(overdue) * self.rate() * multiple;
                 let billed = self.round(&row.late_interest);
                 row.due.penalties += Money::new(billed - row.late_interest_billed);

@@ -266,7 +266,7 @@ fn survives_kill_at_every_call() {
 #[test]
 fn survives_failure_of_every_call() {
     for after in 0..disk_calls_in_two_sessions() {
-        for effect in [InjectedFaultEffect::Fail, InjectedFaultEffect::Tear(after)] {
+        for effect in [InjectedFaultEffect::Fail, InjectedFaultEffect::TornWrite(after)] {
             let disk = MemoryDisk::new();
             let mut finished = 0;
             disk.inject_fault(InjectedFault { call: None, after, effect });

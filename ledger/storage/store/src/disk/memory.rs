@@ -42,7 +42,7 @@ pub enum InjectedFaultEffect {
     /// The call fails with no effect. Later calls succeed.
     Fail,
     /// A write stores a seeded subset of its sectors and then fails. Any other call fails with no effect.
-    Tear(u64),
+    TornWrite(u64),
     /// The machine halts: this call and all later ones fail until [`MemoryDisk::simulate_power_loss`]. A write or rename
     /// has already reached the device, so the crash determines how much of it survives.
     Halt,
@@ -117,7 +117,7 @@ impl FileNameChange {
 /// The outcome chosen for a counted call.
 enum CallOutcome {
     Proceed,
-    Tear(u64),
+    TornWrite(u64),
     /// Perform the call, then report a failure.
     Halt,
 }
@@ -149,10 +149,10 @@ impl MemoryDiskState {
         }
         match due.map(|index| self.pending_faults.remove(index).effect) {
             None => Ok(CallOutcome::Proceed),
-            Some(InjectedFaultEffect::Tear(seed)) if call == DiskCallKind::Write => {
-                Ok(CallOutcome::Tear(seed))
+            Some(InjectedFaultEffect::TornWrite(seed)) if call == DiskCallKind::Write => {
+                Ok(CallOutcome::TornWrite(seed))
             }
-            Some(InjectedFaultEffect::Tear(_) | InjectedFaultEffect::Fail) => Err(injected_error()),
+            Some(InjectedFaultEffect::TornWrite(_) | InjectedFaultEffect::Fail) => Err(injected_error()),
             Some(InjectedFaultEffect::Halt) => {
                 self.halted = true;
                 Ok(CallOutcome::Halt)
@@ -197,7 +197,7 @@ impl MemoryDiskState {
 fn finish(outcome: &CallOutcome) -> io::Result<()> {
     match outcome {
         CallOutcome::Proceed => Ok(()),
-        CallOutcome::Tear(_) => Err(injected_error()),
+        CallOutcome::TornWrite(_) => Err(injected_error()),
         CallOutcome::Halt => Err(halted_error()),
     }
 }
@@ -397,7 +397,7 @@ impl File for MemoryFile {
         state.check_capacity(self.content, end)?;
         let content = &mut state.contents[self.content];
         match outcome {
-            CallOutcome::Tear(seed) => content.write_torn(buffer, offset, &mut SeededRng::new(seed))?,
+            CallOutcome::TornWrite(seed) => content.write_torn(buffer, offset, &mut SeededRng::new(seed))?,
             CallOutcome::Proceed | CallOutcome::Halt => content.write(buffer, offset)?,
         }
         finish(&outcome)

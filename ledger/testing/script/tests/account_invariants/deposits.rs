@@ -26,7 +26,7 @@ enum DepositEvent {
     Credit(i128, i64),
     Debit(i128),
     /// A payment in either direction that is reversed on the same day.
-    Mistake(i128),
+    ReversedPayment(i128),
     /// A new product version with this annual percentage rate.
     Rate(i64),
 }
@@ -46,8 +46,8 @@ struct DepositScenario {
 enum RunVariant {
     /// Every event on time and no mistakes, closing one day at a time.
     Plain,
-    DaysAtOnce,
-    WithMistakes,
+    SeveralDaysPerDayEnd,
+    WithReversedPayments,
     LateCredits,
 }
 
@@ -82,12 +82,12 @@ impl DepositScenario {
                 0..=2 => DepositEvent::Credit(amount, rng.between(0, CREDIT_DELAY_DAYS_MAX)),
                 3 | 4 => DepositEvent::Debit(debit),
                 5 if product.get("annual_rate").is_some() => DepositEvent::Rate(rng.between(1, 12)),
-                _ => DepositEvent::Mistake(if rng.one_in(2) { amount } else { -debit }),
+                _ => DepositEvent::ReversedPayment(if rng.one_in(2) { amount } else { -debit }),
             };
             balance += match event {
                 DepositEvent::Credit(amount, _) => amount,
                 DepositEvent::Debit(amount) => -amount,
-                DepositEvent::Mistake(_) | DepositEvent::Rate(_) => 0,
+                DepositEvent::ReversedPayment(_) | DepositEvent::Rate(_) => 0,
             };
             events.push((day, event));
         }
@@ -112,14 +112,14 @@ impl DepositScenario {
 
     fn run(&self, variant: RunVariant, behaviour: Behaviour) -> RunResult {
         let (mut bank, mut run) = (self.open(behaviour), RunResult::default());
-        bank.closes_days_in_one_command = variant == RunVariant::DaysAtOnce;
+        bank.closes_days_in_one_command = variant == RunVariant::SeveralDaysPerDayEnd;
         let mut record_day =
             |bank: &Bank| run.closing_balances.push((bank.today, bank.balance(DEPOSITOR_ACCOUNT_ID)));
         let booked_on = |(day, event): (i64, DepositEvent)| match event {
             DepositEvent::Credit(_, late_days) if variant == RunVariant::LateCredits => day + late_days,
             DepositEvent::Credit(..)
             | DepositEvent::Debit(_)
-            | DepositEvent::Mistake(_)
+            | DepositEvent::ReversedPayment(_)
             | DepositEvent::Rate(_) => day,
         };
         let mut events: Vec<(u128, (i64, DepositEvent))> = (1..).zip(self.events.iter().copied()).collect();
@@ -168,11 +168,11 @@ impl DepositScenario {
             DepositEvent::Debit(amount) => {
                 bank.transfer_from_cash(id, DEPOSITOR_ACCOUNT_ID, -amount);
             }
-            DepositEvent::Mistake(amount) if variant == RunVariant::WithMistakes => {
+            DepositEvent::ReversedPayment(amount) if variant == RunVariant::WithReversedPayments => {
                 let payment = bank.transfer_from_cash(id, DEPOSITOR_ACCOUNT_ID, amount);
                 bank.reverse(&payment);
             }
-            DepositEvent::Mistake(_) => {}
+            DepositEvent::ReversedPayment(_) => {}
             DepositEvent::Rate(percent) => {
                 let mut product = self.product.clone();
                 product["annual_rate"] = json!(percent.to_string());
@@ -193,7 +193,7 @@ impl DepositScenario {
         let rate_on = |on: Day| {
             let rate = |(day, event): &(i64, DepositEvent)| match event {
                 DepositEvent::Rate(percent) => (self.day(*day) <= on).then_some(*percent),
-                DepositEvent::Credit(..) | DepositEvent::Debit(_) | DepositEvent::Mistake(_) => None,
+                DepositEvent::Credit(..) | DepositEvent::Debit(_) | DepositEvent::ReversedPayment(_) => None,
             };
             i128::from(self.events.iter().rev().find_map(rate).unwrap_or(6))
         };
@@ -233,7 +233,9 @@ fn deposits_follow_the_accounting_rules() {
         let sequence = DepositScenario::random(seed);
         let plain = sequence.run(RunVariant::Plain, Behaviour::NEWEST);
         let mut fail = |message: String| failures.push(format!("seed {seed}: {message}\n{sequence:?}"));
-        for (rule, variant) in [("D1", RunVariant::DaysAtOnce), ("D2", RunVariant::WithMistakes)] {
+        for (rule, variant) in
+            [("D1", RunVariant::SeveralDaysPerDayEnd), ("D2", RunVariant::WithReversedPayments)]
+        {
             let books = sequence.run(variant, Behaviour::NEWEST).books;
             if let Some((actual, expected)) = books.iter().zip(&plain.books).find(|(one, other)| one != other)
             {

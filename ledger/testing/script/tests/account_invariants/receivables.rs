@@ -26,7 +26,7 @@ const RECEIVABLE_AMOUNT: i128 = 10_000_000;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum RunVariant {
     Plain,
-    DaysAtOnce,
+    SeveralDaysPerDayEnd,
     WithReversedSales,
 }
 
@@ -172,7 +172,7 @@ impl ReceivablesFixture {
 fn run(seed: u64, variant: RunVariant) -> Vec<Balances> {
     let rng = &mut Rng(seed);
     let (mut trade, mut books) = (ReceivablesFixture::new(seed, rng), Vec::new());
-    trade.bank.closes_days_in_one_command = variant == RunVariant::DaysAtOnce;
+    trade.bank.closes_days_in_one_command = variant == RunVariant::SeveralDaysPerDayEnd;
     for id in 1..=14 {
         trade.step(id, rng, variant);
         let until = trade.bank.today.plus_days(rng.choose(&[0, 1, 3, 8, 20])).unwrap();
@@ -193,7 +193,7 @@ fn run(seed: u64, variant: RunVariant) -> Vec<Balances> {
 fn receivables_follow_the_accounting_rules() {
     for seed in super::seeds() {
         let plain = run(seed, RunVariant::Plain);
-        assert_eq!(run(seed, RunVariant::DaysAtOnce), plain, "R1, seed {seed}");
+        assert_eq!(run(seed, RunVariant::SeveralDaysPerDayEnd), plain, "R1, seed {seed}");
         for (step, (actual, expected)) in
             run(seed, RunVariant::WithReversedSales).iter().zip(&plain).enumerate()
         {

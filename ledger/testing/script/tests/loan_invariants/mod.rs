@@ -326,7 +326,7 @@ fn invariants_hold_after_three_event_sequences_from_each_loan_state() {
 #[test]
 fn invariants_detect_the_defects_of_behaviour_version_5() {
     use LoanStepKind::{
-        ChangePeriods, ChangeRate, DeferFar, Draw, MoveDueDate, RepayAhead, RepayDue, Restructure, Wait,
+        ChangePeriods, ChangeRate, Draw, LongDeferral, MoveDueDate, RepayAhead, RepayDue, Restructure, Wait,
         WriteOff,
     };
     let mut daily = example(1);
@@ -349,7 +349,7 @@ fn invariants_detect_the_defects_of_behaviour_version_5() {
         ("a write-off releases suspense", "L4", example(1), &[Wait(130), WriteOff]),
         ("a new rate exceeds the product's limit", "L6", example(1), &[ChangeRate]),
         ("a new term exceeds the product's limit", "L6", example(1), &[ChangePeriods]),
-        ("a deferral exceeds the product's term", "L6", example(1), &[DeferFar]),
+        ("a deferral exceeds the product's term", "L6", example(1), &[LongDeferral]),
         ("accrued interest cannot be recovered", "L7", example(1), &[Wait(9), WriteOff]),
         ("two due dates roll onto one day", "L8", daily, &[]),
     ];

@@ -58,7 +58,7 @@ pub(crate) enum LoanStepKind {
     /// A new reference rate or fixed rate for the whole product.
     Reprice,
     /// A moved due date or a new schedule that starts up to three years later.
-    DeferFar,
+    LongDeferral,
     /// Closes the days before the next due date.
     WaitUntilDue,
     /// Moves the next due date to the event's date.
@@ -275,7 +275,7 @@ fn generate_sequence(seed: u64) -> (LoanSetup, Vec<Step>) {
             .iter_mut()
             .filter(|step| matches!(step.kind, LoanStepKind::MoveDueDate | LoanStepKind::Restructure))
         {
-            step.kind = if rng.one_in(4) { LoanStepKind::DeferFar } else { step.kind };
+            step.kind = if rng.one_in(4) { LoanStepKind::LongDeferral } else { step.kind };
         }
         if setup.overrides.contains(&("interest_accrual", "daily".to_owned())) && rng.one_in(6) {
             make_weekly_across_holiday(&mut setup, rng);
@@ -304,9 +304,9 @@ fn generate_sequence(seed: u64) -> (LoanSetup, Vec<Step>) {
 /// occurs repeatedly and in every order with the other three, which uniform sequences rarely reach.
 fn restrict_to_four_step_kinds(steps: &mut [Step], rng: &mut Rng) {
     use LoanStepKind::{
-        ChargeLater, DeferFar, MoveToToday, Reprice, Settle, WaiveFee, WaiveInterest, WaivePrincipal,
+        ChargeLater, LongDeferral, MoveToToday, Reprice, Settle, WaiveFee, WaiveInterest, WaivePrincipal,
     };
-    let others = [Settle, WaiveInterest, WaivePrincipal, WaivePrincipal, Reprice, DeferFar, MoveToToday];
+    let others = [Settle, WaiveInterest, WaivePrincipal, WaivePrincipal, Reprice, LongDeferral, MoveToToday];
     let all = [&STEP_KINDS[1..NON_TERMINAL_STEP_KIND_COUNT], &others, &[ChargeLater, WaiveFee]].concat();
     let kinds = [(); 4].map(|()| rng.choose(&all));
     for step in steps {
@@ -427,10 +427,10 @@ impl Step {
                 ("reschedule", None, random_due_date_move(view, on, (-10, 60), rng)?)
             }
             LoanStepKind::MoveToToday => ("reschedule", None, move_next_due_date_to(view, on)?),
-            LoanStepKind::DeferFar if rng.one_in(2) => {
+            LoanStepKind::LongDeferral if rng.one_in(2) => {
                 ("reschedule", None, random_due_date_move(view, on, (60, 1_100), rng)?)
             }
-            LoanStepKind::DeferFar => {
+            LoanStepKind::LongDeferral => {
                 let first_due_on = on.plus_days(rng.between(60, 1_100))?.to_string();
                 ("reschedule", None, options(&[("first_due_on", &first_due_on), ("periods", "6")]))
             }

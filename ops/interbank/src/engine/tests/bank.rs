@@ -39,8 +39,8 @@ pub(super) fn test_bank_iban(account: u128) -> String {
 /// The point at which the first attempt of each write fails.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum WriteFailure {
-    BeforeItIsApplied,
-    AfterItIsApplied,
+    BeforeApply,
+    AfterApply,
 }
 
 /// An embedded ledger that can fail every second write.
@@ -55,8 +55,7 @@ impl FailingLedger {
     fn write<'a, T: Send + 'a>(&self, apply: impl FnOnce() -> T) -> LedgerCallFuture<'a, T> {
         let is_first_attempt = self.writes.fetch_add(1, Ordering::Relaxed).is_multiple_of(2);
         let failure = self.failure.filter(|_| is_first_attempt);
-        let result =
-            (failure != Some(WriteFailure::BeforeItIsApplied)).then(apply).filter(|_| failure.is_none());
+        let result = (failure != Some(WriteFailure::BeforeApply)).then(apply).filter(|_| failure.is_none());
         Box::pin(async { result.ok_or(ClientError::Garbled("injected failure")) })
     }
 }

@@ -30,7 +30,7 @@ pub(super) struct ObservedState {
     pub(super) shop: i128,
     pub(super) bank: i128,
     /// Anna's dollar balance.
-    pub(super) dollars: i128,
+    pub(super) usd_balance: i128,
     /// The amount reserved on Anna's account.
     pub(super) reserved: i128,
     /// Her payments to others this year, in yuan.
@@ -50,7 +50,7 @@ impl std::ops::Add for ObservedState {
             second: self.second + other.second,
             shop: self.shop + other.shop,
             bank: self.bank + other.bank,
-            dollars: self.dollars + other.dollars,
+            usd_balance: self.usd_balance + other.usd_balance,
             reserved: self.reserved + other.reserved,
             used: self.used + other.used,
             spent: (self.spent.0 + other.spent.0, self.spent.1 + other.spent.1),
@@ -332,7 +332,7 @@ impl OperationFixture {
             second: net(self.second),
             shop: net(self.shop),
             bank: net(BANK_ACCOUNT),
-            dollars: net(self.dollar_account()),
+            usd_balance: net(self.dollar_account()),
             reserved: sum(self.anna)[0],
             used: signed(record.unwrap().spent_on(Day::parse("2026-12-31").unwrap()).1),
             spent: (signed(agreements.spent), i128::from(agreements.payments)),
@@ -345,7 +345,10 @@ impl OperationFixture {
         let product = PRODUCT_JSON.replace("\"7\"", "\"8\"").replace("true", "false");
         let needs_loan_product = matches!(
             operation.kind(),
-            OperationKind::Borrows | OperationKind::Repays | OperationKind::Reverses | OperationKind::Agrees
+            OperationKind::Borrows
+                | OperationKind::Repays
+                | OperationKind::Reverses
+                | OperationKind::NonMonetary
         );
         if needs_loan_product || operation == CustomerAction::RepayAhead {
             self.send_expecting_created(&product);

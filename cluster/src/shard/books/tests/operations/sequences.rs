@@ -148,7 +148,8 @@ fn duplicate_event_in_a_batch_is_applied_once() {
         assert_eq!(outcomes[0], first, "{operation:?}");
         let duplicate = &outcomes[outcomes.len() / 2];
         assert!(
-            duplicate != "created" && (operation.kind() == OperationKind::Agrees || duplicate == "exists"),
+            duplicate != "created"
+                && (operation.kind() == OperationKind::NonMonetary || duplicate == "exists"),
             "{operation:?}: {outcomes:?}"
         );
         if !matches!(

@@ -108,7 +108,7 @@ impl Book {
                 .repaid_at_write_off
                 .map_or(Money::ZERO, |repaid| loan.terms.total_repayable() - repaid),
             expected_payment: Money::from_minor(loan.amortisation.payment),
-            expected_payments: loan.amortisation.payments,
+            expected_payments: loan.amortisation.payment_count,
             daily_rate: loan.amortisation.daily_rate(),
             expected_annual_cost: loan.expected_annual_cost(),
             annual_cost: loan.annual_cost_at_actual_pace(self.loans.today()),

@@ -96,7 +96,7 @@ fn injected_faults_fire_on_schedule() {
     disk.inject_fault(InjectedFault {
         call: Some(DiskCallKind::Write),
         after: 1,
-        effect: InjectedFaultEffect::Tear(3),
+        effect: InjectedFaultEffect::TornWrite(3),
     });
     file.write_at(b"x", 0).unwrap();
     file.write_at(&[b'y'; 16_384], 0).unwrap_err();

@@ -43,7 +43,7 @@ fn fail_each_disk_call(
             (InjectedFaultEffect::Halt, AfterFault::Kill),
             (InjectedFaultEffect::Halt, AfterFault::CutPower),
             (InjectedFaultEffect::Fail, AfterFault::Continue),
-            (InjectedFaultEffect::Tear(after), AfterFault::CutPower),
+            (InjectedFaultEffect::TornWrite(after), AfterFault::CutPower),
         ] {
             println!("call {after}: {effect:?}, then {next:?}");
             let disk = copy_to_new_disk(disk);

@@ -130,7 +130,7 @@ fn survives_failure_of_every_call() {
     let disk = MemoryDisk::new();
     run_two_sessions(&disk, &mut WriteProgress::default()).unwrap();
     for after in 0..disk.call_count() {
-        for effect in [InjectedFaultEffect::Fail, InjectedFaultEffect::Tear(after)] {
+        for effect in [InjectedFaultEffect::Fail, InjectedFaultEffect::TornWrite(after)] {
             let disk = MemoryDisk::new();
             let mut run = WriteProgress::default();
             disk.inject_fault(InjectedFault { call: None, after, effect });
