@@ -122,7 +122,7 @@ impl ProcessUsage {
             resident_peak: parse_kb_field_as_bytes(&status, "VmHWM:"),
             cpu: parse_cpu_time(&text("stat")),
             written: written.and_then(|field| field.trim().parse().ok()).unwrap_or(0),
-            sealing_cpu: sealing_cpu(process),
+            sealing_cpu: sealing_cpu(&cpu_by_thread(process)),
         }
     }
 }
@@ -137,17 +137,12 @@ pub(crate) fn cpu_by_thread(process: u32) -> BTreeMap<PathBuf, Duration> {
     tasks.filter_map(read).collect()
 }
 
-/// Returns whether the thread with this directory in `/proc` seals journal segments.
-pub(crate) fn is_sealer_thread(thread: &Path) -> bool {
-    std::fs::read_to_string(thread.join("comm")).is_ok_and(|name| name.trim_end() == SEALER_THREAD_NAME)
-}
-
-fn sealing_cpu(process: u32) -> Duration {
-    cpu_by_thread(process)
-        .into_iter()
-        .filter(|(thread, _)| is_sealer_thread(thread))
-        .map(|(_, cpu)| cpu)
-        .sum()
+/// Returns the CPU time of those threads from [`cpu_by_thread`] that seal journal segments.
+pub(crate) fn sealing_cpu(threads: &BTreeMap<PathBuf, Duration>) -> Duration {
+    let is_sealer = |thread: &Path| {
+        std::fs::read_to_string(thread.join("comm")).is_ok_and(|name| name.trim_end() == SEALER_THREAD_NAME)
+    };
+    threads.iter().filter(|(thread, _)| is_sealer(thread)).map(|(_, cpu)| *cpu).sum()
 }
 
 /// Returns the CPU time of a process, in steps of 10 ms, or zero if it has exited.

@@ -268,13 +268,13 @@ impl Gateway {
         let wanted = |order: &LoanOrder| {
             (order.loan_id, account_shard(order).filter(|_| opened_loan_id(order).is_none()))
         };
-        let existing: Vec<IdWithShardHint> =
-            with_loan.clone().filter(|order| opened_loan_id(order).is_none()).map(wanted).collect();
+        if orders.len() >= BATCH_JOB_OPERATIONS_MIN && should_locate_by_home_shard(directory) {
+            let existing: Vec<IdWithShardHint> =
+                with_loan.clone().filter(|order| opened_loan_id(order).is_none()).map(wanted).collect();
+            self.cache_owners_from_local_replicas(directory, IdKind::Loan, existing).await;
+        }
         let wanted: Vec<IdWithShardHint> = with_loan.map(wanted).collect();
         let loan_shards = if should_locate_by_home_shard(directory) {
-            if orders.len() >= BATCH_JOB_OPERATIONS_MIN {
-                self.cache_owners_from_local_replicas(directory, IdKind::Loan, existing).await;
-            }
             self.locate_owning_shards_in_order(directory, IdKind::Loan, &wanted, call).await?
         } else {
             let found =

@@ -3,7 +3,7 @@
 use super::nodes::ScaleCluster;
 use super::pace::PacedResult;
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{cpu_by_thread, is_sealer_thread, process_cpu, process_ticks};
+use crate::measure::{cpu_by_thread, process_cpu, process_ticks, sealing_cpu};
 use std::collections::BTreeMap;
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -32,8 +32,7 @@ struct CpuSample {
 impl CpuSample {
     fn read_for_process(process: u32) -> Self {
         let threads = cpu_by_thread(process);
-        let sealing =
-            threads.iter().filter(|(thread, _)| is_sealer_thread(thread)).map(|(_, cpu)| *cpu).sum();
+        let sealing = sealing_cpu(&threads);
         Self { threads, sealing, total: process_ticks(process) }
     }
 

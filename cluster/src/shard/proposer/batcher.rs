@@ -30,7 +30,7 @@ use tokio::time::Instant;
 /// Maximum number of entry batches in flight.
 const ENTRY_BATCHES_MAX: usize = 4;
 /// Batches below this size wait for the small entry batch that is in flight. An entry batch has a fixed cost,
-/// so a few full ones are cheaper than many small ones. They wait for at most one commit.
+/// so a few full ones are cheaper than many small ones. They wait for one commit, and then the batching delay.
 const SMALL_BATCH_BYTES: usize = 64 << 10;
 /// A client's command of at least this size is taken to be part of a batch job.
 const BATCH_JOB_COMMAND_BYTES: usize = 4 << 10;
